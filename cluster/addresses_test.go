@@ -17,7 +17,7 @@ func TestAddressesOfMembersSurviveARestart(t *testing.T) {
 	dir := t.TempDir()
 	heard := func(id string, state membership.State, port uint16) membership.Member {
 		return membership.Member{
-			Meta:    membership.Meta{ID: id, Name: "name", Region: "eu", ClusterPort: port},
+			ID: id, Name: "name", Region: "eu", ClusterPort: port,
 			Address: netip.MustParseAddrPort("192.0.2.1:1"), State: state, Self: id == "self",
 		}
 	}

@@ -173,7 +173,7 @@ func TestLeaderOfTheLatestTermIsBelieved(t *testing.T) {
 		{id: "a", term: 3, state: membership.StateAlive, want: "a"}, // the higher term was forged
 		{id: "b", term: 4, state: membership.StateAlive, want: "b"},
 	} {
-		c.learnLeader(membership.Member{Meta: membership.Meta{ID: tt.id, Extra: map[uint16]uint64{factLeads: tt.term}}, State: tt.state})
+		c.learnLeader(membership.Member{ID: tt.id, Extra: map[uint16]uint64{factLeads: tt.term}, State: tt.state})
 		if got := c.Leader(); got != tt.want {
 			t.Errorf("step %d: the leader is %q, want %q", i, got, tt.want)
 		}

@@ -29,7 +29,7 @@ func TestCollectionCreatesOnePackagePerImage(t *testing.T) {
 	store := localCatalog{catalog.NewStore()}
 	col := &catalog.Collection{
 		ID: "c", Owner: "acme", Pattern: "acme/*", Domain: "cr.acme.dev", Registry: "quay.io", AlwaysProxy: true, PlainHTTP: true,
-		PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true},
+		AllowPrivatePulls: true,
 	}
 	setUp := catalog.NewCommand(time.Now(), localOperator,
 		catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}},

@@ -60,8 +60,8 @@ func (n *gatewayLayer) newProblems(nodes *operations.Operations) *problems.Finde
 // unjoinedCluster describes a node that has no catalog yet, and so no list of members.
 func (n *clusterLayer) unjoinedCluster() problems.Cluster {
 	self := problems.Node{
-		Member:   member.Member{ID: n.id, Name: n.settings.Name, Self: true, State: member.StateAlive, Role: member.RoleReplica},
-		Observed: problems.Observed{Faults: n.serviceFaults()},
+		ID: n.id, Name: n.settings.Name, Self: true, State: member.StateAlive, Role: member.RoleReplica,
+		Faults: n.serviceFaults(),
 	}
 	return problems.Cluster{Nodes: []problems.Node{self}, Started: n.started}
 }

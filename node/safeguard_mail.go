@@ -113,7 +113,7 @@ func (s mailSafeguard) resultOf(ctx context.Context, m *member.Member) (result n
 
 func (s mailSafeguard) ownResult() notify.MailResult {
 	if s.n.settings.Mail != nil {
-		return notify.MailResult{Status: safeguard.Status{ReplacedOn: []string{s.n.settings.Name}}}
+		return notify.MailResult{ReplacedOn: []string{s.n.settings.Name}}
 	}
 	return s.n.notify.LastMail()
 }

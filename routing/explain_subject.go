@@ -27,7 +27,7 @@ type subject struct {
 
 // subjectOf returns the subject of a request that a rule serves.
 func subjectOf(r *table.Rule) subject {
-	return subject{Choice: table.Choice{Rule: r}, owner: r.Owner(), pkg: r.Package}
+	return subject{Rule: r, owner: r.Owner(), pkg: r.Package}
 }
 
 func describeNothing(*request) subject { return subject{} }
@@ -59,14 +59,14 @@ func describeHelmChart(rq *request) subject {
 
 func describeInstaller(rq *request) subject {
 	p := rq.installerPackage()
-	return subject{Choice: table.Choice{Instead: "the install script"}, owner: p.Owner, pkg: p, summary: "This is the install script of " + p.Name + "."}
+	return subject{Instead: "the install script", owner: p.Owner, pkg: p, summary: "This is the install script of " + p.Name + "."}
 }
 
 func describeRepository(rq *request) subject {
 	what := "the " + string(table.RepositoryOf(rq.path)) + " repository"
 	packages := rq.repositoryPackages()
 
-	s := subject{Choice: table.Choice{Instead: what}, owner: packages[0].Owner, summary: "This path belongs to " + what + "."}
+	s := subject{Instead: what, owner: packages[0].Owner, summary: "This path belongs to " + what + "."}
 	if len(packages) == 1 {
 		s.pkg = packages[0]
 	}
@@ -78,7 +78,7 @@ func describePythonIndex(rq *request) subject {
 		return subjectOf(l.Rule)
 	}
 
-	s := subject{Choice: table.Choice{Instead: "the package index"}}
+	s := subject{Instead: "the package index"}
 	if strings.Trim(rq.path, "/") == "simple" {
 		s.summary = "The package index returns its list of projects."
 	} else {
@@ -118,5 +118,5 @@ func describeNotFound(rq *request) subject {
 	}
 
 	noRoute := "No route of " + rq.client.Host + " matches, so the response is 404."
-	return subject{Choice: table.Choice{Image: repositoryIn(rq.path)}, unmatched: cmp.Or(onlyServes[rq.host.Kind()], noRoute)}
+	return subject{Image: repositoryIn(rq.path), unmatched: cmp.Or(onlyServes[rq.host.Kind()], noRoute)}
 }

@@ -15,7 +15,7 @@ func HandlerNames() (names []string) {
 
 // HandlerOf returns the name of the handler that serves a request.
 func (g *Gateway) HandlerOf(r *http.Request) string {
-	rq := &request{table: g.opts.Table(), clientRequest: clientRequest{gateway: g, r: r}}
+	rq := &request{table: g.opts.Table(), gateway: g, r: r}
 	rq.read()
 	rq.host = rq.table.Host(rq.client.Host)
 	return rq.findHandler().name

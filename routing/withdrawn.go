@@ -58,7 +58,7 @@ func (rq *request) withdrawalOf(location string) *catalog.Withdrawal {
 // WithdrawalAt returns the route of a host that matches a path and query, and the withdrawal for which the gateway refuses it. Each
 // may be nil. It knows no lists of releases, so it doesn't resolve "latest".
 func WithdrawalAt(host *table.Host, target string) (*catalog.Withdrawal, *table.Rule) {
-	rq := &request{host: host, clientRequest: clientRequest{r: &http.Request{Method: http.MethodGet}}}
+	rq := &request{host: host, r: &http.Request{Method: http.MethodGet}}
 	rq.path, rq.query, _ = strings.Cut(target, "?")
 	if !host.Match(rq.path, rq.query, &rq.match) {
 		return nil, nil

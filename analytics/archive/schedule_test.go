@@ -14,7 +14,7 @@ import (
 func TestImportsBeginFiveRoundsAnHourAndSavesAnyNumber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		saved, imported := make(chan struct{}, 1), make(chan struct{}, 1)
-		s := schedule{Triggers: Triggers{Saved: saved, Imported: imported}}
+		s := schedule{Saved: saved, Imported: imported}
 		expect := func(what string, trigger chan struct{}, want time.Duration) {
 			t.Helper()
 			began := time.Now()
@@ -42,7 +42,7 @@ func TestATriggerBeginsNoRoundAfterAStop(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
 
-	s := schedule{Triggers: Triggers{Saved: saved}}
+	s := schedule{Saved: saved}
 	for range 50 { // select chooses at random
 		if s.wait(ctx, archiveInterval) == nil {
 			t.Fatal("a round begins")

@@ -142,7 +142,7 @@ func (x *export) countBy(ctx context.Context, r Rollup, set breakdownSet, emit f
 	}
 
 	return x.each(ctx, x.countStatement(r, dividing), func(rows *sql.Rows) error {
-		c := count{Aggregate: Aggregate{Rollup: r, Breakdown: set[0]}, set: set, isPixel: x.q.Scope == Pixels}
+		c := count{Rollup: r, Breakdown: set[0], set: set, isPixel: x.q.Scope == Pixels}
 
 		var day time.Time
 		var artifact, name sql.NullString

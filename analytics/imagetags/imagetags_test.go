@@ -385,7 +385,7 @@ func TestSlowOrLongListHoldsUpOnlyItsOwnImage(t *testing.T) {
 
 func TestPlainestTagsComeBeforeOtherVariants(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
-		for _, tag := range strings.Fields("1.0.0 1.0.0-arm 1.1.0 1.1.0-arm 1.2.0 1.2.0-arm") {
+		for tag := range strings.FieldsSeq("1.0.0 1.0.0-arm 1.1.0 1.1.0-arm 1.2.0 1.2.0-arm") {
 			w.push(tag, tag)
 		}
 		w.push("tonight", "nightly")

@@ -505,7 +505,7 @@ func TestImportsThatContinueTheSameLinesAreRivals(t *testing.T) {
 }
 
 func TestImportsOfReleasedVersionsTookOverByTheirSeries(t *testing.T) {
-	interrupted, later := &Match{Import: Import{ID: "a", From: 5, UpdatedAt: time.Unix(1, 0)}}, time.Unix(2, 0)
+	interrupted, later := &Match{ID: "a", From: 5, UpdatedAt: time.Unix(1, 0)}, time.Unix(2, 0)
 	for name, tt := range map[string]struct {
 		Import
 		want bool
@@ -527,7 +527,7 @@ func TestNewestImportWithAKeyIsChosen(t *testing.T) {
 	q := Request{Owner: "a", Former: []string{"b", "c"}}
 	all := knownImports{}
 	for owner, updated := range map[string]int64{"a": 1, "b": 3, "c": 2} {
-		all.add([]Match{{Import: Import{ID: IDOf(owner, "", "k"), Owner: owner, UpdatedAt: time.Unix(updated, 0)}}})
+		all.add([]Match{{ID: IDOf(owner, "", "k"), Owner: owner, UpdatedAt: time.Unix(updated, 0)}})
 	}
 	assert.Equal(t, "b", all.withKey(&q, "k").Owner, "owner of the chosen import")
 }

@@ -268,7 +268,7 @@ func (s copySource) open(ctx context.Context, earlier *status.EarlierBackup) (*C
 		Contents:  head.Contents,
 		Bytes:     head.Size,
 		Node:      s.node,
-		Shortfall: status.Shortfall{Lacks: lacks},
+		Lacks:     lacks,
 		Retention: head.Retention,
 		History:   head.History,
 	}

@@ -35,7 +35,7 @@ func TestOnlyKnownDaysAreCountedAndCompared(t *testing.T) {
 		"most earlier days are gaps":   {npm, []int64{100, -1, -1, -1, 100, 100, 100, 100}, 400, trend.Change{}},
 		"readings cover parts of days": {gitHub, []int64{10, 100, 100, 100, 100, 100, 100, 10}, 300, trend.Between(200, 200)},
 	} {
-		c := Counter{Source: Source{Channel: tt.channel}, History: &History{First: march, Days: tt.days, Read: march.AddDate(0, 0, 7).Add(time.Hour)}}
+		c := Counter{Channel: tt.channel, History: &History{First: march, Days: tt.days, Read: march.AddDate(0, 0, 7).Add(time.Hour)}}
 		f := c.figure(daysOfMarch(4, 8), daysOfMarch(0, 4))
 		assert.Equal(t, tt.downloads, f.Downloads, name)
 		assert.Equal(t, tt.change, f.Change, name)
@@ -76,7 +76,7 @@ func TestASourceOfSeveralPackagesIsListedOnce(t *testing.T) {
 func TestEstimatesAreNotCompared(t *testing.T) {
 	h := new(History)
 	h.spread(800, march, march.AddDate(0, 0, 8), true)
-	f := Counter{Source: Source{Channel: homebrew}, History: h}.figure(daysOfMarch(4, 8), daysOfMarch(0, 4))
+	f := Counter{Channel: homebrew, History: h}.figure(daysOfMarch(4, 8), daysOfMarch(0, 4))
 
 	assert.EqualValues(t, 400, f.Downloads)
 	assert.Zero(t, f.Change)

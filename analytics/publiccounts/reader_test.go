@@ -765,6 +765,6 @@ func TestHistoriesAddUpAndAreLimited(t *testing.T) {
 
 // between returns the downloads of the days in [from, to), and whether one of them is known.
 func between(h *History, from, to time.Time) (n int64, known bool) {
-	f := Counter{Source: Source{Channel: npm}, History: h}.figure(report.Span{From: from, To: to}, report.Span{})
+	f := Counter{Channel: npm, History: h}.figure(report.Span{From: from, To: to}, report.Span{})
 	return f.Downloads, f.IsKnown()
 }

@@ -105,7 +105,7 @@ func TestEventPagesHaveNoGapsOrRepeats(t *testing.T) {
 	r := reader(t, events...)
 	var seen []string
 	var before report.Cursor
-	for page := 0; page < 10; page++ {
+	for range 10 {
 		list, err := r.Events(t.Context(), report.Query{Owner: "acme"}, []string{"version", "variables", "company"}, before, 5)
 		require.NoError(t, err)
 		if len(list) == 0 {

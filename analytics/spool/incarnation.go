@@ -28,7 +28,7 @@ func formatSegments(segments []status.Segment) string {
 // created the stream.
 func Segments(metadata map[string]string) ([]status.Segment, error) {
 	var segments []status.Segment
-	for _, entry := range strings.Split(metadata[segmentsKey], ",") {
+	for entry := range strings.SplitSeq(metadata[segmentsKey], ",") {
 		incarnation, first, _ := strings.Cut(entry, ":")
 		n, err := strconv.ParseUint(first, 10, 64)
 		if err != nil || uuid.Validate(incarnation) != nil || n == 0 {

@@ -165,8 +165,8 @@ func appendList(b []byte, list []any, kind string) []byte {
 
 // element returns the type of a list's elements: "DATE" for "DATE[]".
 func element(kind string) string {
-	if at := strings.LastIndexByte(kind, '['); at >= 0 {
-		return kind[:at]
+	if before, _, ok := strings.CutLast(kind, "["); ok {
+		return before
 	}
 	return ""
 }

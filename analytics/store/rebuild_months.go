@@ -30,7 +30,7 @@ func (s *Store) byMonth(paths []string) [][]*copiedFile {
 	months := map[string][]*copiedFile{}
 	for _, p := range paths {
 		month := path.Base(path.Dir(p))
-		months[month] = append(months[month], &copiedFile{file: file{path: p}, name: filepath.Join(s.IncomingDir(), filepath.FromSlash(p))})
+		months[month] = append(months[month], &copiedFile{path: p, name: filepath.Join(s.IncomingDir(), filepath.FromSlash(p))})
 	}
 	return slicesx.Map(slices.Sorted(maps.Keys(months)), func(month string) []*copiedFile { return months[month] })
 }

@@ -154,8 +154,7 @@ func (c *Control) Redeem(ctx context.Context, secret, userAgent string) (session
 		catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSignInLink, ID: link.ID}, IfVersion: &version},
 		catalog.Op{Session: session})
 	err = c.commit(ctx, view, actorOf(user), user.ID, ops...)
-	var refusal catalog.Refusal
-	if errors.As(err, &refusal) {
+	if _, ok := errors.AsType[catalog.Refusal](err); ok {
 		return "", time.Time{}, ErrUnknownSecret
 	}
 	return opened.Secret, opened.Expires, err
@@ -408,8 +407,7 @@ func (c *Control) SignOut(ctx context.Context, sessionSecret string) error {
 		return nil
 	}
 	err := c.propose(ctx, c.Command(c.actorOfSession(view, s), catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSession, ID: s.ID}}))
-	var refusal catalog.Refusal
-	if errors.As(err, &refusal) {
+	if _, ok := errors.AsType[catalog.Refusal](err); ok {
 		return nil // already deleted
 	}
 	return err

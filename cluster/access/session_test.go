@@ -452,7 +452,7 @@ func TestPauseOfAWrongClockDoesNotStopRotation(t *testing.T) {
 func TestConfirmationsAreOfTheLatestSecret(t *testing.T) {
 	stored := time.Unix(100, 0)
 	session := func(hash string, rotated int64) *catalog.Session {
-		return &catalog.Session{ID: "s", Hash: hash, RotatedAt: time.Unix(rotated, 0), Meta: catalog.Meta{UpdatedAt: stored}}
+		return &catalog.Session{ID: "s", Hash: hash, RotatedAt: time.Unix(rotated, 0), UpdatedAt: stored}
 	}
 	var c Confirmations
 	var before *catalog.Session

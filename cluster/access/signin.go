@@ -152,8 +152,7 @@ func (c *Control) SecondFactor(ctx context.Context, v Visit, secret, typed strin
 		catalog.Op{Login: next, IfVersion: &version},
 		catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSession, ID: pending.ID}},
 		catalog.Op{Session: session}))
-	var refusal catalog.Refusal
-	if errors.As(err, &refusal) {
+	if _, ok := errors.AsType[catalog.Refusal](err); ok {
 		return Opened{}, ErrRefused // the code was used elsewhere at this moment
 	}
 	if err != nil {

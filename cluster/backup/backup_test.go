@@ -217,8 +217,8 @@ func TestRestoreWithoutKeysListsLostSecrets(t *testing.T) {
 func TestRestoreKnowsAllKindsWithSecrets(t *testing.T) {
 	op := reflect.TypeFor[catalog.Op]()
 	known := 0
-	for i := range op.NumField() {
-		of := op.Field(i).Type
+	for field := range op.Fields() {
+		of := field.Type
 		if of.Kind() != reflect.Pointer || of.Elem().Kind() != reflect.Struct || of.Elem() == reflect.TypeFor[catalog.Cluster]() {
 			continue // the cluster object is not restored
 		}

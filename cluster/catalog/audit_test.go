@@ -263,7 +263,7 @@ func TestAuditEntriesHaveOnlyChangedRoutes(t *testing.T) {
 	withRoutes := func(letters string) Op {
 		p := pkg("acme", "rocket")
 		p.Routes = nil
-		for _, letter := range strings.Split(letters, "") {
+		for letter := range strings.SplitSeq(letters, "") {
 			p.Routes = append(p.Routes, Route{ID: strings.ToLower(letter), IncomingPath: "/" + letter})
 		}
 		return put(p)

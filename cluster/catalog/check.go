@@ -207,11 +207,8 @@ func checkURL(s string, schemes ...string) error {
 // addresses are only rejected when a connection is opened.
 func checkHostPort(s string) error {
 	host := s
-	i := strings.LastIndexByte(s, ':')
-	hasPort := i >= 0 && !strings.HasSuffix(s, "]")
-	if hasPort {
-		host = s[:i]
-		port := s[i+1:]
+	if before, port, ok := strings.CutLast(s, ":"); ok && !strings.HasSuffix(s, "]") {
+		host = before
 		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 			return fmt.Errorf("%s is not a valid port", quoted(port))
 		}

@@ -11,8 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func ptr[T any](v T) *T { return &v }
-
 var testTime = time.Date(2026, 11, 24, 12, 0, 0, 123456789, time.UTC)
 
 func operator() Actor { return Actor{Kind: "local", Operator: true} }
@@ -68,7 +66,7 @@ func filePackage(i, id int, owner string) *Package {
 		Routes: []Route{{
 			ID:           fmt.Sprintf("01939f7e-2222-7000-8000-%012d", i),
 			IncomingPath: fmt.Sprintf("/rocket-%d/{version}/rocket-{platform}.tar.gz", i),
-			OutgoingURL:  ptr(fmt.Sprintf("https://downloads.example.com/rocket-%d/{version}/rocket-{platform}.tar.gz", i)),
+			OutgoingURL:  new(fmt.Sprintf("https://downloads.example.com/rocket-%d/{version}/rocket-{platform}.tar.gz", i)),
 		}},
 	}
 }

@@ -64,7 +64,7 @@ func TestSessionIsFoundByItsLastTwoHashes(t *testing.T) {
 	s := withLogins(t)
 	next := *s.View().Session("s1")
 	next.Hash, next.Previous = strings.Repeat("e", 64), hashA
-	mustApply(t, s, Op{Session: &next, IfVersion: ptr(next.Version)})
+	mustApply(t, s, Op{Session: &next, IfVersion: new(next.Version)})
 	v := s.View()
 	assert.Nil(t, v.SessionByHash(hashB), "session by its hash from two rotations ago")
 	assert.NotNil(t, v.SessionByHash(hashA), "session by its previous hash")
@@ -124,7 +124,7 @@ func TestUsersCanChangeTheirPasswordAndFactor(t *testing.T) {
 	s := withLogins(t)
 	l := *s.View().Login("u1")
 	l.Password, l.Factor = "$argon2id$another", nil
-	r := applyAs(t, s, Actor{Kind: "user", ID: "u1", Name: "kim"}, Op{Login: &l, IfVersion: ptr(l.Version)})
+	r := applyAs(t, s, Actor{Kind: "user", ID: "u1", Name: "kim"}, Op{Login: &l, IfVersion: new(l.Version)})
 	require.NoError(t, r.Err())
 
 	got := s.View().Login("u1")

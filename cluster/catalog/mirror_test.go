@@ -113,7 +113,7 @@ func TestPlaceOfAClient(t *testing.T) {
 func TestOriginsAreListedWithFailoversBeforeMirrors(t *testing.T) {
 	others, mirrors := []string{"b"}, []Mirror{{Origin: "c/d"}}
 	got := fmt.Sprint(
-		(&Route{OutgoingURL: ptr("a"), FailoverOrigins: others, Mirrors: mirrors}).Origins(), new(Route).Origins(),
+		(&Route{OutgoingURL: new("a"), FailoverOrigins: others, Mirrors: mirrors}).Origins(), new(Route).Origins(),
 		(&Image{Registry: "a", FailoverRegistries: others, Mirrors: mirrors}).Registries(),
 		(&PythonProject{RepositoryURL: "a", FailoverIndexes: others, Mirrors: mirrors}).Indexes(), new(PythonProject).Indexes())
 	if want := "[a b c/d] [] [a b c] [a b c/d] []"; got != want {

@@ -322,7 +322,7 @@ func TestMistakesInRoutes(t *testing.T) {
 			p.Type, p.Routes = Event, []Route{{ID: "r", Kind: CheckRoute, IncomingPath: "/", LatestVersion: "1"}}
 		}), CodeRouteKind, "routes[0].kind"},
 		{"update checks that count as downloads", putWith(pkg("acme", "new"), func(p *Package) {
-			p.Routes = []Route{{ID: "r", Kind: CheckRoute, IncomingPath: "/", LatestVersion: "1", Counts: ptr(true)}}
+			p.Routes = []Route{{ID: "r", Kind: CheckRoute, IncomingPath: "/", LatestVersion: "1", Counts: new(true)}}
 		}), CodeFieldNotForType, "routes[0].counts"},
 		{"latest as the newest version", putWith(pkg("acme", "new"), func(p *Package) {
 			p.Routes = []Route{{ID: "r", Kind: CheckRoute, IncomingPath: "/", LatestVersion: "latest"}}
@@ -350,7 +350,7 @@ func TestMistakesInRoutes(t *testing.T) {
 func TestErrorNamesMissingVariables(t *testing.T) {
 	s := withSamples(t)
 	errs := refuse(t, s, []Code{CodeIncomingPathMissingVariables}, putWith(pkg("acme", "rocket"), func(p *Package) {
-		p.Routes = []Route{{ID: "a", IncomingPath: "/"}, {ID: "b", IncomingPath: "/{v}", OutgoingURL: ptr("https://acme.dev/{v}/{os}-{arch}")}}
+		p.Routes = []Route{{ID: "a", IncomingPath: "/"}, {ID: "b", IncomingPath: "/{v}", OutgoingURL: new("https://acme.dev/{v}/{os}-{arch}")}}
 	}))
 	want := `package acme/rocket: routes[1].outgoing_url: uses {os}, {arch}, which is not in the incoming path; add them there`
 	if got := errs[0].Error(); got != want {
@@ -482,7 +482,7 @@ func TestAllMistakesAreReportedTogether(t *testing.T) {
 	bad := putWith(pkg("acme", ""), func(p *Package) {
 		p.Website = "ftp://x"
 		p.Domains = []PackageDomain{{ID: "d", Name: "unknown.dev"}}
-		p.Routes = []Route{{ID: "r", IncomingPath: "a", OutgoingURL: ptr("b"), RedirectStatus: 200}}
+		p.Routes = []Route{{ID: "r", IncomingPath: "a", OutgoingURL: new("b"), RedirectStatus: 200}}
 	})
 	errs := refuse(t, s, []Code{
 		CodeInvalidOrganizationName,
@@ -645,8 +645,8 @@ func TestMistakesBesideExistingObjects(t *testing.T) {
 		{"apt for an image", putWith(image("acme", "x"), func(p *Package) { p.Apt = true }), CodeNotAFilePackage, "apt"},
 		{"an index in a file package", putWith(pkg("acme", "x"), func(p *Package) { p.Index = &PythonProject{Project: "x", Files: files} }), CodeFieldNotForType, "index"},
 		{"a name that reverses text", put(&Package{ID: "x", Owner: "acme", Name: "a\u202eb", Type: File}), CodeTextInvalid, "name"},
-		{"update checks by the files", routes(Route{ID: "c", Kind: CheckRoute, IncomingPath: "/"}, Route{ID: "f", IncomingPath: "/{version}", OutgoingURL: ptr("https://a.dev/{version}")}), accepted, ""},
-		{"update checks with two answers", routes(Route{ID: "c", Kind: CheckRoute, IncomingPath: "/", LatestVersion: "1", OutgoingURL: ptr("https://a.dev/")}), CodeFieldNotForType, "routes[0].latest_version"},
+		{"update checks by the files", routes(Route{ID: "c", Kind: CheckRoute, IncomingPath: "/"}, Route{ID: "f", IncomingPath: "/{version}", OutgoingURL: new("https://a.dev/{version}")}), accepted, ""},
+		{"update checks with two answers", routes(Route{ID: "c", Kind: CheckRoute, IncomingPath: "/", LatestVersion: "1", OutgoingURL: new("https://a.dev/")}), CodeFieldNotForType, "routes[0].latest_version"},
 		{"other redirects", routes(Route{ID: "a", IncomingPath: "/", RedirectStatus: 301}, Route{ID: "b", IncomingPath: "/", RedirectStatus: 302}, Route{ID: "c", IncomingPath: "/", RedirectStatus: 307}), accepted, ""},
 	})
 }

@@ -256,7 +256,7 @@ func TestGuestsKeepTheAddressesOfAPackage(t *testing.T) {
 		return put(edited(rocket, func(p *Package) { p.Routes = []Route{*edited(&p.Routes[0], edit)} }))
 	}
 	checkCases(t, s, asUser("robot2"), []refusalCase{
-		{"another origin", route(func(r *Route) { r.OutgoingURL, r.Kind = ptr("https://new.dev/"), "" }), accepted, ""},
+		{"another origin", route(func(r *Route) { r.OutgoingURL, r.Kind = new("https://new.dev/"), "" }), accepted, ""},
 		{"a path on more domains", route(func(r *Route) { r.Domain = "" }), CodeForbidden, ""},
 		{"another kind of path", route(func(r *Route) { r.Kind = RegexpRoute }), CodeForbidden, ""},
 		{"another type", put(edited(rocket, func(p *Package) { p.Type = Event })), CodeForbidden, ""},

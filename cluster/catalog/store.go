@@ -336,14 +336,14 @@ func isRemembered(a applied, at uint64) bool { return a.version+RememberedComman
 
 // find returns the version after a command, if it is among the latest.
 func (r *remembered) find(id string, at uint64) (version uint64, ok bool) {
-	for i := len(r.recent) - 1; i >= 0; i-- {
-		if r.recent[i].id == id {
-			return r.recent[i].version, isRemembered(r.recent[i], at)
+	for _, a := range slices.Backward(r.recent) {
+		if a.id == id {
+			return a.version, isRemembered(a, at)
 		}
 	}
 
-	for i := len(r.chunks) - 1; i >= 0; i-- {
-		if version, ok := r.chunks[i].versions[id]; ok {
+	for _, chunk := range slices.Backward(r.chunks) {
+		if version, ok := chunk.versions[id]; ok {
 			return version, isRemembered(applied{version: version}, at)
 		}
 	}

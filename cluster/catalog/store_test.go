@@ -78,7 +78,7 @@ func TestApplySetsVersionsAndTimes(t *testing.T) {
 	s.Apply(later)
 	changed := command("changed", put(&Package{
 		ID: "package-acme-rocket", Owner: "acme", Name: "rocket", Type: File,
-		Meta: Meta{CreatedAt: time.Unix(1, 0), Version: 99},
+		CreatedAt: time.Unix(1, 0), Version: 99,
 	}))
 	changed.Time = testTime.Add(2 * time.Hour)
 	r, _ := s.Apply(changed)
@@ -231,11 +231,11 @@ func everything() []Op {
 		Domains: []PackageDomain{{ID: "d1", Name: "get.acme.dev"}},
 		Routes: []Route{
 			{
-				ID: "r1", Kind: TemplateRoute, IncomingPath: "/{v}/{+rest}?x={x}", OutgoingURL: ptr("https://dl.acme.dev/{v}/{x}{/rest}"),
+				ID: "r1", Kind: TemplateRoute, IncomingPath: "/{v}/{+rest}?x={x}", OutgoingURL: new("https://dl.acme.dev/{v}/{x}{/rest}"),
 				FailoverOrigins: []string{"http://two.acme.dev:8080/{v}"}, RedirectStatus: 308, Domain: "get.acme.dev",
 			},
-			{ID: "r2", Kind: RegexpRoute, IncomingPath: `^/re/(?<name>[a-z]+)$`, OutgoingURL: ptr("https://dl.acme.dev/{name}")},
-			{ID: "r3", Kind: CatchAllRoute, IncomingPath: "/*", OutgoingURL: ptr("https://dl.acme.dev/*")},
+			{ID: "r2", Kind: RegexpRoute, IncomingPath: `^/re/(?<name>[a-z]+)$`, OutgoingURL: new("https://dl.acme.dev/{name}")},
+			{ID: "r3", Kind: CatchAllRoute, IncomingPath: "/*", OutgoingURL: new("https://dl.acme.dev/*")},
 		},
 	}
 	python := &Package{
@@ -245,7 +245,7 @@ func everything() []Op {
 			FailoverIndexes: []string{"http://two.pypi.org/simple/"}, PlainHTTP: true,
 			Files: []PythonFile{{
 				FileName: "rocket_skates-1.0.tar.gz", Version: "1.0", URL: "https://files.acme.dev/x.tar.gz",
-				HashType: "sha256", Hash: hash("a"), GPGSig: ptr(true), RequiresPython: ">=3.8",
+				HashType: "sha256", Hash: hash("a"), GPGSig: new(true), RequiresPython: ">=3.8",
 			}},
 		},
 	}
@@ -407,12 +407,12 @@ func TestApplyChecksIfVersion(t *testing.T) {
 	refuse(t, s, []Code{CodeVersionMismatch}, at(0))
 	refuse(t, s, []Code{CodeVersionMismatch}, at(7))
 	fresh := org("fresh")
-	fresh.IfVersion = ptr(uint64(1))
+	fresh.IfVersion = new(uint64(1))
 	refuse(t, s, []Code{CodeVersionMismatch}, fresh)
 	gone := remove(KindOrganization, "org-acme")
-	gone.IfVersion = ptr(uint64(2))
+	gone.IfVersion = new(uint64(2))
 	refuse(t, s, []Code{CodeVersionMismatch}, gone)
-	fresh.IfVersion = ptr(uint64(0))
+	fresh.IfVersion = new(uint64(0))
 	mustApply(t, s, at(1), fresh)
 	refuse(t, s, []Code{CodeVersionMismatch}, at(1))
 }

@@ -138,8 +138,7 @@ func (tx *transaction) run(ops []Op) {
 func (op *Op) object() (obj object, ok bool) {
 	set := 0
 	fields := reflect.ValueOf(op).Elem()
-	for i := range fields.NumField() {
-		field := fields.Field(i)
+	for _, field := range fields.Fields() {
 		isOption := field.Kind() == reflect.Bool || field.Type() == reflect.TypeFor[*uint64]()
 		if isOption || field.IsNil() {
 			continue

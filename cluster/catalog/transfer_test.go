@@ -51,7 +51,7 @@ func newTransferTest(t *testing.T) *transferTest {
 		Op{Domain: &Domain{ID: "cr", Owner: "acme", Name: "cr.acme.test", State: Asserted}},
 		Op{Domain: &Domain{ID: "px", Owner: "acme", Name: "px.acme.test", State: Asserted}},
 		Op{Domain: &Domain{ID: "other", Owner: "beta", Name: "cr.acme.test", State: Pending}},
-		Op{Package: &Package{ID: "file", Owner: "acme", Name: "cli", Type: File, Domains: on("get.acme.test"), Routes: []Route{{ID: "r", IncomingPath: "/{v}", OutgoingURL: ptr("https://o.example/{v}"), Domain: "get.acme.test"}}}},
+		Op{Package: &Package{ID: "file", Owner: "acme", Name: "cli", Type: File, Domains: on("get.acme.test"), Routes: []Route{{ID: "r", IncomingPath: "/{v}", OutgoingURL: new("https://o.example/{v}"), Domain: "get.acme.test"}}}},
 		Op{Package: &Package{ID: "python", Owner: "acme", Name: "skates", Type: Python, Domains: on("get.acme.test"), Index: &PythonProject{Project: "skates", RepositoryURL: "http://pypi.acme.test/simple/", PlainHTTP: true}}},
 		Op{Package: &Package{ID: "image", Owner: "acme", Name: "acme/app", Type: Docker, Domains: on("cr.acme.test"), Image: &Image{Registry: "ghcr.io", Repository: "acme/app", PlainHTTP: true}}},
 		Op{Package: &Package{ID: "twin", Owner: "acme", Name: "twin", Type: Docker, Image: &Image{Registry: "ghcr.io", Repository: "acme/app"}}},

@@ -151,7 +151,7 @@ func (c *Consensus) CheckRemoval(ctx context.Context, id string) error {
 func (c *Consensus) responds(ctx context.Context, s Server) bool {
 	for ctx.Err() == nil {
 		err := c.within(ctx, func() error {
-			request := raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+			request := raft.AppendEntriesRequest{ProtocolVersion: raft.ProtocolVersionMax}
 			return c.trans.Transport.AppendEntries(raft.ServerID(s.ID), raft.ServerAddress(s.Address), &request, new(raft.AppendEntriesResponse))
 		})
 		if err == nil {

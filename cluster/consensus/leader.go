@@ -160,7 +160,7 @@ func (c *Consensus) Campaign(ctx context.Context) {
 		return
 	}
 
-	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	request := &raft.TimeoutNowRequest{ProtocolVersion: raft.ProtocolVersionMax}
 	c.trans.pass(ctx, raft.RPC{Command: request, RespChan: make(chan raft.RPCResponse, 1)})
 }
 

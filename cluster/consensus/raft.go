@@ -77,9 +77,8 @@ func (s logSink) Accept(_ string, from hclog.Level, msg string, args ...any) {
 		switch name {
 		case "error":
 			args[i] = "err"
-			var network *net.OpError
 			err, _ := args[i+1].(error)
-			if errors.As(err, &network) {
+			if network, ok := errors.AsType[*net.OpError](err); ok {
 				args[i+1] = network.Err // without the addresses, which may be a stranger's
 			}
 		case "server-id":

@@ -150,7 +150,7 @@ func (s *raftStream) Dial(address raft.ServerAddress, timeout time.Duration) (ne
 		l.close()
 		return nil, ErrClosed
 	}
-	return &raftConn{ownedConn: ownedConn{Conn: conn, live: l}}, nil
+	return &raftConn{Conn: conn, live: l}, nil
 }
 
 // sendChunk is how many bytes have to be sent within sendTimeout.

@@ -32,8 +32,7 @@ func filePackage(owner string, domains ...string) *catalog.Package {
 }
 
 func firstCode(err error) string {
-	var refusal catalog.Refusal
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[catalog.Refusal](err); ok {
 		return string(refusal[0].Code)
 	}
 	if err != nil {

@@ -23,7 +23,7 @@ func TestPasswordsReachOnlyTheirRegistry(t *testing.T) {
 	const get, dl = "get.acme.dev", "dl.acme.dev"
 	deletion := func(id string) catalog.Op { return catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: id}} }
 	collection := catalog.Op{Collection: &catalog.Collection{
-		ID: "c", Owner: "acme", Domain: get, Pattern: "wind/*", Registry: "quay.io", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true},
+		ID: "c", Owner: "acme", Domain: get, Pattern: "wind/*", Registry: "quay.io", AllowPrivatePulls: true,
 	}}
 
 	for name, c := range map[string]struct {

@@ -41,7 +41,7 @@ func TestImportResolvesItsPackage(t *testing.T) {
 		{"", " Acme/app", app},
 		{"acme", "App", "App"}, // the node ignores letter case
 	} {
-		c := importCommand{remote: remote{Addr: url, Token: "t"}, Owner: tt.owner, Package: tt.name}
+		c := importCommand{Addr: url, Token: "t", Owner: tt.owner, Package: tt.name}
 		require.NoError(t, c.resolveTarget(t.Context()))
 		assert.Equal(t, "acme/"+tt.want, c.Owner+"/"+c.Package, "--owner %q --package %s", tt.owner, tt.name)
 	}
@@ -75,7 +75,7 @@ func TestCommandsRefuseAWordWithTwoMeanings(t *testing.T) {
 func TestImportKeepsItsTargetWhileTheNodeIsUnavailable(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
 	defer node.Close()
-	c := importCommand{remote: remote{Addr: node.URL, Token: "t"}, Owner: "acme", Package: "acme/app"}
+	c := importCommand{Addr: node.URL, Token: "t", Owner: "acme", Package: "acme/app"}
 
 	require.Error(t, c.resolveTarget(t.Context()))
 

@@ -10,11 +10,10 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/node/api"
-	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
 func TestReleasesWithShares(t *testing.T) {
-	all := []api.PackageRelease{{Release: withdraw.Release{Version: "1.2"}}, {Release: withdraw.Release{Version: "1.1"}, Withdrawn: "broken"}}
+	all := []api.PackageRelease{{Version: "1.2"}, {Version: "1.1", Withdrawn: "broken"}}
 	week := trend.LastDays(time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC), 7)
 
 	const want = `VERSION  SHARE  DATE  FILES OR TAGS  STATE

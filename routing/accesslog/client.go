@@ -21,8 +21,8 @@ func (p *Parser) convertClient() {
 	logged := clientAddress(v.text[address], v.forwarded())
 
 	// HAProxy writes IPv6 without brackets, so $remote_addr:$remote_port has split it at its first colon.
-	if end := strings.LastIndexByte(v.text[port], ':'); end >= 0 {
-		whole := v.text[address] + ":" + v.text[port][:end]
+	if rest, _, ok := strings.CutLast(v.text[port], ":"); ok {
+		whole := v.text[address] + ":" + rest
 		logged = clientAddress(strings.Trim(whole, "[]"), v.forwarded())
 	}
 

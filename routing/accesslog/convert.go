@@ -122,9 +122,7 @@ func requestLine(v *values) (verb, hostName, target string) {
 	if strings.HasPrefix(verb, "/") {
 		verb, target = "", v.text[request]
 	}
-	if end := strings.LastIndex(target, " HTTP/"); end >= 0 {
-		target = target[:end]
-	}
+	target, _, _ = strings.CutLast(target, " HTTP/")
 
 	// Prefer the request line, which shows what the client sent. nginx's $uri is decoded, and may have been rewritten.
 	hasOwnPath := target == "" || v.rank[path] == bestRank

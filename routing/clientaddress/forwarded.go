@@ -57,8 +57,7 @@ func forwardedFor(values []string) []netip.Addr { return appendHops(nil, values)
 
 // appendHops is like [forwardedFor], but appends to addrs.
 func appendHops(addrs []netip.Addr, values []string) []netip.Addr {
-	for i := len(values) - 1; i >= 0; i-- {
-		rest := values[i]
+	for _, rest := range slices.Backward(values) {
 		for more := true; more && len(addrs) < maxHops; {
 			var element string
 			element, rest, more = lastElement(rest)
@@ -73,8 +72,7 @@ func appendHops(addrs []netip.Addr, values []string) []netip.Addr {
 // proxy wrote the element.
 func nth(values []string, n int) string {
 	found := ""
-	for i := len(values) - 1; i >= 0; i-- {
-		rest := values[i]
+	for _, rest := range slices.Backward(values) {
 		for more := true; more; {
 			var element string
 			element, rest, more = lastElement(rest)
@@ -92,8 +90,8 @@ func nth(values []string, n int) string {
 
 // lastElement returns the last element of a comma-separated list, and the rest.
 func lastElement(list string) (element, rest string, more bool) {
-	if i := strings.LastIndexByte(list, ','); i >= 0 {
-		return trim(list[i+1:]), list[:i], true
+	if before, last, ok := strings.CutLast(list, ","); ok {
+		return trim(last), before, true
 	}
 	return trim(list), "", false
 }

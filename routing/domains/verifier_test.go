@@ -115,7 +115,7 @@ func TestPausesBetweenChecks(t *testing.T) {
 		{catalog.RecordRight, "6h0m0s", catalog.Verified},
 	} {
 		var got []string
-		for range strings.Fields(tt.pauses) {
+		for range strings.FieldsSeq(tt.pauses) {
 			d.State, last = nextState(d, last, catalog.DomainFinding{Outcome: catalog.RecordRight}, catalog.DomainFinding{Outcome: tt.target}, now, 3*time.Hour)
 			got, now = append(got, last.Next.Sub(now).String()), last.Next
 		}

@@ -223,12 +223,9 @@ func isCompanion(name string) bool {
 // isSourceOrDocJar reports whether a JAR's name, without the suffix, is like rocket-1.2-sources or rocket-1.2-javadoc.
 // IDEs fetch these with the library.
 func isSourceOrDocJar(stem string) bool {
-	i := strings.LastIndexByte(stem, '-')
-	followsVersion := i > 0 && strings.ContainsAny(stem[:i], "0123456789")
-	if !followsVersion {
-		return false
-	}
-	return stem[i:] == "-sources" || strings.HasSuffix(stem, "doc")
+	before, classifier, found := strings.CutLast(stem, "-")
+	followsVersion := found && strings.ContainsAny(before, "0123456789")
+	return followsVersion && (classifier == "sources" || strings.HasSuffix(classifier, "doc"))
 }
 
 // isChecksumList reports whether a name, in lower case, is like sha256sums-linux.

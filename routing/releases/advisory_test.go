@@ -115,7 +115,7 @@ func TestSecurityOfAVersion(t *testing.T) {
 		"corrected":              {list: read(entry("A", "", "< 2", "")), own: []catalog.Advisory{{ID: "A", Affected: "none"}}, verdict: NotAffected},
 		"added before a reading": {own: []catalog.Advisory{{ID: "X", Affected: "1.1", Fixed: "1.1.1"}}, verdict: Affected, ids: "X", fixed: "1.1.1"},
 	} {
-		k := Known{Package: &catalog.Package{Name: "rocket", Advisories: tt.own}, Product: Product{Project: "https://github.com/acme/rocket", Before: "v"}, List: tt.list}
+		k := Known{Package: &catalog.Package{Name: "rocket", Advisories: tt.own}, Project: "https://github.com/acme/rocket", Before: "v", List: tt.list}
 		s := k.Matcher().Security("1.1")
 		ids := []string{}
 		for _, a := range s.Advisories {
@@ -131,11 +131,11 @@ func TestSecurityOfAVersion(t *testing.T) {
 		k    Known
 		want Verdict
 	}{
-		"own advisories at a host without any": {Known{Package: &catalog.Package{Advisories: []catalog.Advisory{{ID: "X", Affected: "1.0"}}}, Product: Product{Project: "https://tea.test/a/r"}, List: new(List)}, NotAffected},
-		"none at such a host":                  {Known{Package: new(catalog.Package), Product: Product{Project: "https://tea.test/a/r"}, List: new(List)}, Unknown},
+		"own advisories at a host without any": {Known{Package: &catalog.Package{Advisories: []catalog.Advisory{{ID: "X", Affected: "1.0"}}}, Project: "https://tea.test/a/r", List: new(List)}, NotAffected},
+		"none at such a host":                  {Known{Package: new(catalog.Package), Project: "https://tea.test/a/r", List: new(List)}, Unknown},
 		"no project":                           {Known{Package: new(catalog.Package)}, Unknown},
-		"named as the product":                 {Known{Package: &catalog.Package{Name: "tools"}, Product: Product{Project: gitHub + "a/r", Before: "cli@"}, List: read(entry("A", "r", "< 1", ""), entry("A", "cli", "< 2", ""))}, Affected},
-		"named as the repository":              {Known{Package: &catalog.Package{Name: "tools"}, Product: Product{Project: gitHub + "a/r"}, List: read(entry("A", "r", "< 1", ""), entry("A", "cli", "< 2", ""))}, NotAffected},
+		"named as the product":                 {Known{Package: &catalog.Package{Name: "tools"}, Project: gitHub + "a/r", Before: "cli@", List: read(entry("A", "r", "< 1", ""), entry("A", "cli", "< 2", ""))}, Affected},
+		"named as the repository":              {Known{Package: &catalog.Package{Name: "tools"}, Project: gitHub + "a/r", List: read(entry("A", "r", "< 1", ""), entry("A", "cli", "< 2", ""))}, NotAffected},
 	} {
 		if got := tt.k.Matcher().Security("1.1").Verdict; got != tt.want {
 			t.Errorf("%s: got %d, want %d", name, got, tt.want)
@@ -157,7 +157,7 @@ func TestWithdrawnRepairIsNotRecommended(t *testing.T) {
 	}
 	list := &List{Releases: []Release{{Tag: "v1.3.0"}, {Tag: "v1.2.2"}, {Tag: "v1.2.1"}, {Tag: "v1.2.0"}}}
 
-	got := (Known{Package: p, Product: Product{Before: "v"}, List: list}).Matcher().Security("1.2.0")
+	got := (Known{Package: p, Before: "v", List: list}).Matcher().Security("1.2.0")
 	expectVerdict(t, Affected, got.Verdict, "1.2.0")
 	assert.Equal(t, "1.2.2", got.Fixed, "recommended version")
 }

@@ -271,7 +271,7 @@ func readAdvisories(ctx context.Context, c *webapi.Client, p Project) (list []Ad
 		return event.Cut(catalog.Cleaned(strings.Join(strings.Fields(text), " ")), 300)
 	}
 	for _, a := range slices.DeleteFunc(all, func(a gitHubAdvisory) bool { return !a.Withdrawn.IsZero() }) {
-		entry := Advisory{Advisory: catalog.Advisory{ID: clean(a.ID), Summary: clean(a.Summary), Severity: clean(a.Severity), Published: a.Published.UTC()}}
+		entry := Advisory{ID: clean(a.ID), Summary: clean(a.Summary), Severity: clean(a.Severity), Published: a.Published.UTC()}
 		if strings.HasPrefix(a.URL, "https://") {
 			entry.URL = clean(a.URL)
 		}

@@ -103,7 +103,7 @@ func TestAdvisoriesAreCompleteOnlyIfAllWereRead(t *testing.T) {
 		{"ghsa_id": "B", "html_url": "https://b.test", "summary": "Two\n lines", "severity": "high", "published_at": "2026-12-01T12:00:00Z",
 		"vulnerabilities": [{"package": {"name": "r"}, "vulnerable_version_range": "<  2", "patched_versions": "2"}]}]`}.client(), gitHub+"a/r")
 	want := []Advisory{
-		{Advisory: catalog.Advisory{ID: "A"}},
+		{ID: "A"},
 		{catalog.Advisory{ID: "B", URL: "https://b.test", Summary: "Two lines", Severity: "high", Published: noon, Affected: "< 2", Fixed: "2"}, "r"},
 	}
 

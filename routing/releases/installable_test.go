@@ -24,8 +24,8 @@ func rocketWith(releases ...string) Known {
 	}
 	return Known{
 		Package: &catalog.Package{Name: "rocket", Installer: new(catalog.Installer)},
-		Product: Product{Project: "https://git.test/acme/rocket", Before: "v"},
-		List:    list,
+		Project: "https://git.test/acme/rocket", Before: "v",
+		List: list,
 	}
 }
 

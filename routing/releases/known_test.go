@@ -69,7 +69,7 @@ func TestNodesAskTheLeaderRarely(t *testing.T) {
 func TestInstallableVersions(t *testing.T) {
 	const name, page = "rocket-linux-amd64.tgz", "https://github.com/acme/rocket/releases"
 	files := []File{{Name: name}}
-	k := Known{Package: &catalog.Package{Name: "rocket"}, Product: Product{Project: gitHub + "acme/rocket", Before: "v"}, List: &List{Marked: "v1.6", Releases: []Release{
+	k := Known{Package: &catalog.Package{Name: "rocket"}, Project: gitHub + "acme/rocket", Before: "v", List: &List{Marked: "v1.6", Releases: []Release{
 		{Tag: "v1.7", Files: files},
 		{Tag: "v1.6", Files: []File{{Name: name, Gone: true}}},
 		{Tag: "v1.5", Files: []File{{Name: name}, {Name: "any-1.5"}, {Name: "gnu-1.5"}}},
@@ -225,7 +225,7 @@ func TestFilesAreFollowedBetweenReadings(t *testing.T) {
 }
 
 func TestDeletedReleasesAndFilesAreIgnored(t *testing.T) {
-	k := Known{Package: new(catalog.Package), Product: Product{Before: "v"}, List: &List{Releases: []Release{
+	k := Known{Package: new(catalog.Package), Before: "v", List: &List{Releases: []Release{
 		{Tag: "v1.3", Published: noon, Files: []File{{Name: "x"}}},
 		{Tag: "v1.2", Published: noon.Add(time.Minute), Gone: true, Files: []File{{Name: "y", SHA256: "a", Replaced: noon}}},
 		{Tag: "v1.1", Files: []File{{Name: "x"}, {Name: "y", SHA256: "a", Replaced: noon, Gone: true}}},

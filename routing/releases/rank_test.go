@@ -60,7 +60,7 @@ func TestReleaseStaysHeldBackUntilItIsMarked(t *testing.T) {
 		if l.Marked = tag; l.Release(tag) == nil {
 			l.merge(slices.Insert(slices.Clone(l.Releases), 0, Release{Tag: tag, Published: noon}), true, noon)
 		}
-		return Known{Package: new(catalog.Package), Product: Product{Before: "v"}, List: l}.Latest(nil).Tag
+		return Known{Package: new(catalog.Package), Before: "v", List: l}.Latest(nil).Tag
 	}
 
 	for _, step := range [][2]string{{"v1.9.1", "v1.9.1"}, {"v1.9.2", "v1.9.2"}, {"v2.1.0-rc.1", "v1.9.2"}, {"v2.0.0", "v2.0.0"}, {"v1.9.3", "v2.0.0"}} {

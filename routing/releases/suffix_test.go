@@ -19,7 +19,7 @@ func rocketReleasing(lines ...string) Known {
 		l.Releases = append(l.Releases, Release{Tag: fields[0], Published: noon.AddDate(0, 0, -i), Files: files})
 	}
 	l.Marked = l.Releases[0].Tag
-	return Known{Package: &catalog.Package{Name: "rocket"}, Product: Product{Project: gitHub + "acme/rocket", Before: "v"}, List: l}
+	return Known{Package: &catalog.Package{Name: "rocket"}, Project: gitHub + "acme/rocket", Before: "v", List: l}
 }
 
 const (

@@ -12,7 +12,7 @@ import (
 func TestFindNPMPackages(t *testing.T) {
 	old := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	pkg := func(id, name string, age time.Time) *catalog.Package {
-		return &catalog.Package{ID: id, Owner: "o-" + id, Name: name, Type: catalog.NPM, Meta: catalog.Meta{CreatedAt: age}}
+		return &catalog.Package{ID: id, Owner: "o-" + id, Name: name, Type: catalog.NPM, CreatedAt: age}
 	}
 	first, second, third := pkg("b", "skates", old), pkg("a", "skates", old.Add(time.Hour)), pkg("c", "skates", old)
 	other := &catalog.Package{ID: "f", Owner: "o", Name: "skates", Type: catalog.File}

@@ -13,10 +13,10 @@ import (
 func TestPrivateRegistries(t *testing.T) {
 	image := func(id, registry string, private bool) *catalog.Package {
 		return &catalog.Package{ID: id, Owner: "acme", Name: id, Type: catalog.Docker, Image: &catalog.Image{
-			Registry: registry, Repository: id, PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: private},
+			Registry: registry, Repository: id, AllowPrivatePulls: private,
 		}}
 	}
-	collection := &catalog.Collection{ID: "c", Owner: "acme", Pattern: "acme/*", Registry: "quay.io", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}
+	collection := &catalog.Collection{ID: "c", Owner: "acme", Pattern: "acme/*", Registry: "quay.io", AllowPrivatePulls: true}
 	m := new(hostMore)
 	count := func(add bool, rules ...*Rule) {
 		for _, r := range rules {

@@ -52,8 +52,8 @@ func helloIndex(version string) (v1.ImageIndex, error) {
 			return nil, err
 		}
 		index = mutate.AppendManifests(index, mutate.IndexAddendum{
-			Add:        image,
-			Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: arch}},
+			Add:      image,
+			Platform: &v1.Platform{OS: "linux", Architecture: arch},
 		})
 	}
 	return index, nil

@@ -34,7 +34,7 @@ func newMachine(t *testing.T, userID string) machine {
 	}
 
 	m := machine{t, t.TempDir()}
-	for _, tool := range strings.Fields("bash cat comm dirname echo env find grep ln mktemp rm sed sort true") {
+	for tool := range strings.FieldsSeq("bash cat comm dirname echo env find grep ln mktemp rm sed sort true") {
 		path, err := exec.LookPath(tool)
 		if err != nil {
 			t.Skipf("%s is not installed", tool)

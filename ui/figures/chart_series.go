@@ -57,8 +57,8 @@ func (p *series) Split() string {
 
 func (s *handler) series(ctx context.Context, st state) *series {
 	p := &series{
-		frame: frame{ID: "series", URL: st.at("/panel/series"), Refresh: st.period.current(st.now)},
-		Step:  string(st.period.Step), Steps: st.stepLinks(),
+		ID: "series", URL: st.at("/panel/series"), Refresh: st.period.current(st.now),
+		Step: string(st.period.Step), Steps: st.stepLinks(),
 	}
 	if st.split.By != "" && st.measure.Key.CountsSources() {
 		st = st.additive()

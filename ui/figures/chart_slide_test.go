@@ -14,7 +14,7 @@ import (
 )
 
 func TestASlideKeepsAutomationAsTheCauseButNoCompany(t *testing.T) {
-	s := &handler{Site: &page.Site{Options: page.Options{Catalog: catalog.NewStore().View}}}
+	s := &handler{Site: &page.Site{Catalog: catalog.NewStore().View}}
 	st := state{owner: "acme", measure: measures[0], now: time.Date(2026, 11, 24, 15, 0, 0, 0, time.UTC)}
 	st.period, _ = parsePeriod(nil, st.now)
 
@@ -33,7 +33,7 @@ func TestASlideKeepsAutomationAsTheCauseButNoCompany(t *testing.T) {
 }
 
 func TestASlideNamesCustomersOnlyOnRequest(t *testing.T) {
-	s := &handler{Site: &page.Site{Options: page.Options{Catalog: catalog.NewStore().View}}}
+	s := &handler{Site: &page.Site{Catalog: catalog.NewStore().View}}
 	st := state{owner: "acme", measure: measures[0], now: time.Date(2026, 11, 24, 15, 0, 0, 0, time.UTC)}
 	st.period, _ = parsePeriod(nil, st.now)
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
 // youngRelease returns a chart in which 1.10 came out in the last, partial week.
@@ -53,7 +52,7 @@ func TestItemsOfListsAreNotStacked(t *testing.T) {
 }
 
 func TestNewestReleaseIsChosenHoweverRare(t *testing.T) {
-	listed := []Release{{Release: withdraw.Release{Version: "2.1.0"}, Latest: true}, {Release: withdraw.Release{Version: "2.0.0"}}}
+	listed := []Release{{Version: "2.1.0", Latest: true}, {Version: "2.0.0"}}
 	for by, want := range map[report.Dimension]string{report.ByVersion: "2.1.0", report.ByMinorVersion: "2.1", report.ByMajorVersion: "2"} {
 		s := split{By: by}
 		s.addNewest(&catalog.Package{Type: catalog.File}, listed, []report.Row{{Key: "2.0.0", Count: 900}})

@@ -73,7 +73,7 @@ func (s *handler) relabelOffer(ctx context.Context, st state, name string) *rela
 	if href == "" {
 		return nil
 	}
-	p := &relabelOffer{frame: frame{ID: "relabel", URL: display.URL("/panel/relabel", append(st.ownerAndPeriod(), [2]string{string(report.ByCompany), name}))}}
+	p := &relabelOffer{ID: "relabel", URL: display.URL("/panel/relabel", append(st.ownerAndPeriod(), [2]string{string(report.ByCompany), name}))}
 
 	h := holder{By: report.ByCompany, Name: name}
 	s.settle(ctx, &p.frame, s.loadNetworks(ctx, &h))

@@ -48,7 +48,7 @@ func TestPublicCountsBelongToTheBucketOfTheirNoon(t *testing.T) {
 		"from=2026-11-17&to=2026-11-17&step=day":                     {-1},
 	} {
 		p := stateOf(t, period).period
-		got := byBucket(publiccounts.Counter{Source: publiccounts.Source{Channel: new(publiccounts.Channel)}, History: history}, p.buckets(), p.span())
+		got := byBucket(publiccounts.Counter{Channel: new(publiccounts.Channel), History: history}, p.buckets(), p.span())
 		assert.Equal(t, want, got, "%s: counts by bucket", period)
 	}
 }

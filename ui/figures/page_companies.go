@@ -300,7 +300,7 @@ func (p *companiesPage) addTabs(st state, found report.Companies) {
 			l.Stage = ""
 		}
 
-		tab := companyTab{Link: page.Link{Label: stage.Label(), Href: st.ofCompanies(l).href(), Current: l.Stage == p.Stage}}
+		tab := companyTab{Label: stage.Label(), Href: st.ofCompanies(l).href(), Current: l.Stage == p.Stage}
 		if known[stage] {
 			tab.Count = display.Number(found.Counts.Of(stage))
 		}

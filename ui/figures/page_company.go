@@ -141,7 +141,7 @@ type day struct {
 const dayUnits = 13
 
 func (s *handler) calendar(ctx context.Context, st state) *calendar {
-	c := &calendar{frame: frame{ID: "days", URL: st.at("/panel/days")}, Measure: st.additive().measure}
+	c := &calendar{ID: "days", URL: st.at("/panel/days"), Measure: st.additive().measure}
 	q := st.additive().query()
 	q.To = report.DaysAfter(st.now.In(q.Zone), 1)
 	q.From = report.Week.Start(q.To.AddDate(-1, 0, 0))

@@ -248,7 +248,7 @@ func (s *handler) isYoung(ctx context.Context, st state) bool {
 
 // firstDay counts downloads, or else events or views if there are only those.
 func (s *handler) firstDay(ctx context.Context, st state) *firstDay {
-	p := &firstDay{frame: frame{ID: "first-day", URL: st.at("/panel/first-day")}, Measure: defaultMeasure(nil)}
+	p := &firstDay{ID: "first-day", URL: st.at("/panel/first-day"), Measure: defaultMeasure(nil)}
 	p.Chart, p.Implied = st.listed(listing{AllLists: true}).href(), st.implied()
 	p.Exclude, p.Excluded = st.excludeURL(), s.appliedExclusions(st.untilNow())
 	var days [2]report.Totals

@@ -25,7 +25,7 @@ const correctingParameter = "correcting"
 const dayLayout = "2 Jan 2006"
 
 func (s *handler) backlog(ctx context.Context, st state) *backlog {
-	p := &backlog{frame: frame{ID: "backlog", URL: st.at("/panel/backlog")}}
+	p := &backlog{ID: "backlog", URL: st.at("/panel/backlog")}
 	b, err := s.opts.Reports.Backlog(ctx, st.query())
 	p.Late, p.Failed = err != nil && ctx.Err() != nil, err != nil // the other panels show errors
 

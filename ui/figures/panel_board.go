@@ -240,7 +240,7 @@ func (s *handler) newBoard(st state, l listing) *board {
 	panel := st.listed(l).at("/panel/packages", append(place, [2]string{"offset", strconv.Itoa(l.Offset)})...)
 
 	b := &board{
-		frame:   frame{ID: "packages", URL: panel, Refresh: st.period.current(st.now)},
+		ID: "packages", URL: panel, Refresh: st.period.current(st.now),
 		listing: l, Measure: st.additive().measure, Columns: map[string]column{},
 		Action: unsearched.base(), Search: display.URL("/panel/packages", place), Keep: unsearched.pairs(), Clear: unsearched.href(),
 	}

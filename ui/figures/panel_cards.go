@@ -68,7 +68,7 @@ type cardFigures struct {
 }
 
 func (s *handler) cards(ctx context.Context, st state) *cards {
-	p := &cards{frame: frame{ID: "cards", URL: st.at("/panel/cards"), Refresh: st.period.current(st.now)}}
+	p := &cards{ID: "cards", URL: st.at("/panel/cards"), Refresh: st.period.current(st.now)}
 	p.OfCompany = slices.ContainsFunc(st.filters, func(f report.Filter) bool { return f.Dimension == report.ByCompany && !f.Exclude })
 	main := defaultMeasure(st.pkg)
 

@@ -73,7 +73,7 @@ func (s *handler) channels(st state, limit int) *channels {
 		return nil
 	}
 
-	p := &channels{frame: frame{ID: "channels", URL: st.at("/panel/channels")}, Filtered: !publiccounts.Follows(st.query())}
+	p := &channels{ID: "channels", URL: st.at("/panel/channels"), Filtered: !publiccounts.Follows(st.query())}
 	if p.Filtered {
 		return p
 	}

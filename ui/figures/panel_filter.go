@@ -38,7 +38,7 @@ func (p *fields) addShown(shown *variables) {
 
 // filteredVariables returns the variables that are known without a report: those in the filters.
 func (st state) filteredVariables() fields {
-	p := fields{frame: frame{ID: "fields", URL: st.at("/panel/fields")}}
+	p := fields{ID: "fields", URL: st.at("/panel/fields")}
 	for _, f := range st.filters {
 		p.add(f.Dimension)
 	}
@@ -80,7 +80,7 @@ func (s *handler) valuesPanel(w http.ResponseWriter, r *http.Request, user *cata
 	}
 	st.filters = slices.DeleteFunc(st.filters, func(f report.Filter) bool { return f.Dimension == d.Key })
 	return s.servePanel(w, r, st.viewer(), "values", func(ctx context.Context) panel {
-		p, names := &values{frame: frame{ID: "values"}}, s.namer(st)
+		p, names := &values{ID: "values"}, s.namer(st)
 		rows, err := s.opts.Reports.Top(ctx, st.query(), d.Key, longList)
 		s.settle(ctx, &p.frame, err)
 		for _, row := range rows {

@@ -88,7 +88,7 @@ func (s *handler) newInstallations(st state) *installations {
 		return nil
 	}
 
-	p := &installations{frame: frame{ID: "installations", URL: st.at("/panel/installations"), Refresh: st.period.current(st.now)}}
+	p := &installations{ID: "installations", URL: st.at("/panel/installations"), Refresh: st.period.current(st.now)}
 	if p.Plain = st.link != nil || st.pkg == nil; !p.Plain {
 		p.Events, p.Variable = st.pkg.Type == catalog.Event, st.pkg.TelemetrySettings().InstallationID
 		p.Snippets = s.Gateway.UpdateChecks(st.pkg)

@@ -47,7 +47,7 @@ const latestLimit = 25
 func (s *handler) latest(ctx context.Context, st state) *latest {
 	st = st.untilNow()
 	p := &latest{
-		frame:  frame{ID: "latest", URL: st.at("/panel/latest")},
+		ID: "latest", URL: st.at("/panel/latest"),
 		Limit:  latestLimit,
 		Inside: st.pkg != nil,
 		All:    st.at("/events"),

@@ -40,7 +40,7 @@ func (s *handler) runtimes(ctx context.Context, st state) *runtimes {
 		return nil
 	}
 	r := runtimeOf[st.pkg.Type]
-	p := &runtimes{Name: r.name, frame: frame{ID: "runtimes", URL: st.at("/panel/runtimes"), Refresh: st.period.current(st.now)}}
+	p := &runtimes{Name: r.name, ID: "runtimes", URL: st.at("/panel/runtimes"), Refresh: st.period.current(st.now)}
 
 	q := st.withMeasure(measures[0]).query()
 	rows, keptFrom, err := report.TopOfKept(ctx, s.opts.Reports, q, report.OfVariable(r.variable), maxFileRows)

@@ -24,7 +24,7 @@ type steps struct {
 }
 
 func (s *handler) steps(ctx context.Context, r *http.Request) *steps {
-	p := &steps{frame: frame{ID: "steps", URL: "/panel/steps"}, MayChange: s.Access.May(s.Session(r), catalog.ScopeCluster)}
+	p := &steps{ID: "steps", URL: "/panel/steps", MayChange: s.Access.May(s.Session(r), catalog.ScopeCluster)}
 	account := firststeps.Step{
 		Name:      firststeps.Account,
 		Title:     "Account",

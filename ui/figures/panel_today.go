@@ -15,7 +15,7 @@ type today struct {
 }
 
 func (s *handler) today(ctx context.Context, st state) *today {
-	p := &today{frame: frame{ID: "today", URL: st.at("/panel/today")}, Measure: st.additive().measure}
+	p := &today{ID: "today", URL: st.at("/panel/today"), Measure: st.additive().measure}
 	if st.period.current(st.now) || !st.reachesNow() {
 		return p
 	}

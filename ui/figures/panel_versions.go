@@ -69,7 +69,7 @@ const maxRecent = 4
 
 // recent returns the releases of the page's package, or of the overview's only one.
 func (s *handler) recent(ctx context.Context, st state) *recent {
-	p := &recent{frame: frame{ID: "releases", URL: st.at("/panel/releases"), Refresh: st.period.current(st.now)}}
+	p := &recent{ID: "releases", URL: st.at("/panel/releases"), Refresh: st.period.current(st.now)}
 	pkg := s.onlyPackage(st)
 
 	all := s.listed(ctx, pkg)
@@ -143,7 +143,7 @@ type pulled struct {
 
 // pulled returns the most pulled versions of the overview's only package.
 func (s *handler) pulled(ctx context.Context, st state) *pulled {
-	p := &pulled{frame: frame{ID: "pulled", URL: st.at("/panel/pulled"), Refresh: st.period.current(st.now)}}
+	p := &pulled{ID: "pulled", URL: st.at("/panel/pulled"), Refresh: st.period.current(st.now)}
 	pkg := s.onlyPackage(st)
 	if pkg == nil { // the packages have changed since the page was opened
 		p.Failed = true

@@ -85,7 +85,7 @@ func (s *handler) rowsInPeriod(ctx context.Context, st state) int64 {
 }
 
 func newVariables(st state) *variables {
-	return &variables{frame: frame{ID: "variables", URL: st.at("/panel/variables")}, Units: st.unitLinks(), Sources: st.per == report.PerSource}
+	return &variables{ID: "variables", URL: st.at("/panel/variables"), Units: st.unitLinks(), Sources: st.per == report.PerSource}
 }
 
 // variablesOnPage is [handler.variables] for a package's page. Most downloads have no variables of their own, so a busy page doesn't

@@ -42,7 +42,7 @@ func groupVariables(list []dimension, events int64) (groups [][]dimension) {
 func newVariableGroup(st state, list []dimension) *variableGroup {
 	others := slicesx.Map(list[1:], func(d dimension) [2]string { return [2]string{withParameter, string(d.Key)} })
 	return &variableGroup{
-		frame:  frame{URL: st.at("/panel"+valuesPathOf(list[0]), others...)},
+		URL:    st.at("/panel"+valuesPathOf(list[0]), others...),
 		Panels: slicesx.Map(list, func(d dimension) *variable { return newVariable(st, d, shortList) }),
 	}
 }

@@ -26,7 +26,7 @@ func (p *Pages) showCollected(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	return p.serve(w, r, view, page.CollectedDataPath+pkg.ID, func() *content {
-		c := collected{pkg: pkg, facts: facts{Recording: p.opts.Recording(), gateway: p.opts.Gateway(), org: view.Organization(pkg.Owner)}}
+		c := collected{pkg: pkg, Recording: p.opts.Recording(), gateway: p.opts.Gateway(), org: view.Organization(pkg.Owner)}
 		for e := range view.ErasuresOf(pkg.ID) {
 			c.erased = append(c.erased, e.Variable)
 		}

@@ -139,5 +139,5 @@ func (s *handler) answer(ctx context.Context, user *catalog.User, e table.Explan
 }
 
 func unsure(e table.Explanation, title, detail string) *Answer {
-	return &Answer{URL: withoutScheme(e.URL), Verdict: draft.Verdict{Outcome: draft.Unsure, Title: title, Detail: detail}}
+	return &Answer{URL: withoutScheme(e.URL), Outcome: draft.Unsure, Title: title, Detail: detail}
 }

@@ -272,7 +272,7 @@ func (f *packageForm) packageOf(base *catalog.Package) *catalog.Package {
 		if p.Events != nil && f.Restricted && !f.Forget {
 			events.TokenHashes = slices.Clone(p.Events.TokenHashes)
 		}
-		for _, token := range strings.Fields(f.Tokens) {
+		for token := range strings.FieldsSeq(f.Tokens) {
 			if f.Restricted {
 				events.TokenHashes = append(events.TokenHashes, access.Hash(token))
 			}

@@ -79,7 +79,7 @@ func TestChartsOfQueryResults(t *testing.T) {
 		}
 		for _, row := range rows {
 			var cells []*string
-			for _, cell := range strings.Fields(row) {
+			for cell := range strings.FieldsSeq(row) {
 				cells = append(cells, map[bool]*string{true: &cell}[cell != "NULL"])
 			}
 			p.Rows = append(p.Rows, cells)

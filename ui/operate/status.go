@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -193,8 +194,8 @@ func dayRows(service *Service) (rows []dayRow) {
 	if len(service.Regions) == 0 {
 		return nil
 	}
-	for i := len(service.Regions[0].Days) - 1; i >= 0; i-- {
-		row := dayRow{Date: service.Regions[0].Days[i].Date}
+	for i, day := range slices.Backward(service.Regions[0].Days) {
+		row := dayRow{Date: day.Date}
 		known := false
 		for _, region := range service.Regions {
 			row.Cells = append(row.Cells, region.Days[i].text(service.At))

@@ -19,7 +19,7 @@ type Download struct {
 // SendDownload is like [Site.Ask], but streams the response to the browser. If it returns an error, it has sent nothing. If
 // the API reports a later failure in its trailer, it aborts the response: browsers ignore trailers, and would keep half a file.
 func (s *Site) SendDownload(w http.ResponseWriter, r *http.Request, d Download) error {
-	out := &downloadResponse{bufferedResponse: bufferedResponse{header: http.Header{}}, browser: w, download: d}
+	out := &downloadResponse{header: http.Header{}, browser: w, download: d}
 	err := s.call(out, r, http.MethodPost, d.Path, d.Body)
 
 	switch {

@@ -49,8 +49,8 @@ func published(t *testing.T) *fake.Store {
 		},
 		{ID: "unreleased", Name: "unreleased", Type: catalog.File, Domains: here, Routes: []catalog.Route{{ID: "r4", IncomingPath: "/k7Qm2x", OutgoingURL: &elsewhere}}},
 		{ID: "image", Name: "image", Type: catalog.Docker, Domains: here, Image: &catalog.Image{Registry: "ghcr.io", Repository: "orbit/image"}},
-		{ID: "internal", Name: "internal", Type: catalog.Docker, Domains: here, Image: &catalog.Image{Registry: "secret.example", Repository: "orbit/internal", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}},
-		{ID: "sealed", Name: "sealed", Type: catalog.Docker, Domains: here, Image: &catalog.Image{Registry: "secret.example", Repository: "orbit/sealed", PrivatePulls: catalog.PrivatePulls{ServeStored: true}}},
+		{ID: "internal", Name: "internal", Type: catalog.Docker, Domains: here, Image: &catalog.Image{Registry: "secret.example", Repository: "orbit/internal", AllowPrivatePulls: true}},
+		{ID: "sealed", Name: "sealed", Type: catalog.Docker, Domains: here, Image: &catalog.Image{Registry: "secret.example", Repository: "orbit/sealed", ServeStored: true}},
 		{ID: "usage", Name: "usage", Type: catalog.Event, Events: &catalog.EventAccess{}, Domains: here, Routes: []catalog.Route{{ID: "r3", IncomingPath: "/usage"}}},
 	} {
 		p.Owner = "orbit"

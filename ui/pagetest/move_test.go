@@ -128,7 +128,7 @@ func TestHistories(t *testing.T) {
 	s.submit("/packages/access", url.Values{"package": {"p-site"}, "member": {"acme"}, "role": {"member"}}, http.StatusSeeOther).want("Access granted.")
 	s.submit("/packages/access", url.Values{"package": {"p-site"}, "member": {"acme"}, "role": {"admin"}}, http.StatusSeeOther)
 	var ops []catalog.Op
-	for _, name := range strings.Split("abcdefghijklmnopqrstuvwxy", "") {
+	for name := range strings.SplitSeq("abcdefghijklmnopqrstuvwxy", "") {
 		ops = append(ops, catalog.Op{Package: &catalog.Package{ID: name, Owner: "orbit", Name: name, Type: catalog.File, Domains: []catalog.PackageDomain{{ID: "d", Name: "get.orbit.example"}}}})
 	}
 	s.opts.Store.Must(ops...)

@@ -243,7 +243,7 @@ func TestAptKeysNeedThePasswordAndShowTheSpareOneOnce(t *testing.T) {
 func TestAptPageNamesDistributions(t *testing.T) {
 	build := func(distribution, omitted string) repository.Entry {
 		return repository.Entry{
-			Content: repository.Content{Name: "acme-agent", Version: "4.2.1", Arch: "amd64"}, PackageID: "p-agent", Suite: repository.Stable,
+			Name: "acme-agent", Version: "4.2.1", Arch: "amd64", PackageID: "p-agent", Suite: repository.Stable,
 			File: "agent_" + distribution + ".deb", BuiltFor: distribution, OfferedTo: distribution, Omitted: omitted,
 		}
 	}
@@ -261,7 +261,7 @@ func TestAptPageNamesDistributions(t *testing.T) {
 
 // withRepository gives acme/agent an apt repository with keys and two files.
 func withRepository(w *fake.World) {
-	listed := repository.Entry{Content: repository.Content{Name: "acme-agent", Version: "4.2.1", Arch: "amd64"}, PackageID: "p-agent", Suite: repository.Stable, File: "agent_4.2.1_amd64.deb"}
+	listed := repository.Entry{Name: "acme-agent", Version: "4.2.1", Arch: "amd64", PackageID: "p-agent", Suite: repository.Stable, File: "agent_4.2.1_amd64.deb"}
 	omitted := repository.Entry{PackageID: "p-agent", Suite: repository.Next, File: "agent_4.3.0-rc.1_amd64.deb", Omitted: "it is not a Debian package"}
 	addRepository(w, repository.Index{Entries: []repository.Entry{listed, omitted}})
 }

@@ -306,10 +306,10 @@ func TestSilentOriginFailsOnlyFilesWithoutAFailover(t *testing.T) {
 	for _, pauses := range [][]time.Duration{{0, silenceToDown, 0}, {0, 0, silenceToDown - 1, 1}} {
 		tc := newTestChecker(t)
 		tc.files = []*file{
-			{Redirect: report.Redirect{PackageID: "p", Path: "/only", Domain: domain}, target: target{host: "a.test"}},
-			{Redirect: report.Redirect{PackageID: "p", Path: "/failover", Domain: domain}, target: target{host: "a.test", failover: true}},
-			{Redirect: report.Redirect{PackageID: "deleted", Path: "/deleted", Domain: domain}, target: target{host: "a.test"}},
-			{Redirect: report.Redirect{PackageID: "p", Path: "/elsewhere", Domain: domain}, target: target{host: "b.test"}},
+			{PackageID: "p", Path: "/only", Domain: domain, host: "a.test"},
+			{PackageID: "p", Path: "/failover", Domain: domain, host: "a.test", failover: true},
+			{PackageID: "deleted", Path: "/deleted", Domain: domain, host: "a.test"},
+			{PackageID: "p", Path: "/elsewhere", Domain: domain, host: "b.test"},
 		}
 		tc.answered("a.test", tc.now)
 		for _, pause := range pauses {

@@ -209,7 +209,7 @@ func filesAt(routes ...string) *catalog.Package {
 }
 
 func imageAt(registry string, stored bool) *catalog.Package {
-	image := &catalog.Image{Registry: registry, Repository: "acme/rocket", PrivatePulls: catalog.PrivatePulls{ServeStored: stored}}
+	image := &catalog.Image{Registry: registry, Repository: "acme/rocket", ServeStored: stored}
 	return &catalog.Package{ID: "p", Owner: "acme", Name: "rocket", Type: catalog.Docker, Image: image}
 }
 

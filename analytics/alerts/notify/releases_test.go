@@ -58,7 +58,7 @@ func TestNewsAboutReleasesAreSentOnce(t *testing.T) {
 	w.subscribeTo(s, hook, WeeklySummary)
 	created, digest := w.now, strings.Repeat("ab", 32)
 	advisory := func(id string, at time.Time) releases.Advisory {
-		return releases.Advisory{Advisory: catalog.Advisory{ID: id, Affected: "< 1.2", Fixed: "1.2", Published: at}}
+		return releases.Advisory{ID: id, Affected: "< 1.2", Fixed: "1.2", Published: at}
 	}
 	for _, step := range []struct {
 		name  string

@@ -69,7 +69,7 @@ func TestFilesOfUsersReachOnlyTheirOwners(t *testing.T) {
 	checkProblems(t, w, map[string]string{"pixels: [{name: b}]": owner})
 
 	w.opts.Owner = "acme"
-	doc := &Document{Pixels: []*Pixel{{Pixel: catalog.Pixel{Name: "x", PackageID: "package-b"}}}} // as in a manifest
+	doc := &Document{Pixels: []*Pixel{{Name: "x", PackageID: "package-b"}}} // as in a manifest
 	_, problems := doc.Plan(w.store.View(), w.opts)
 	require.Len(t, problems, 1, "problems with a pixel of another owner's package")
 	assert.Contains(t, problems[0].Message, id, "problems with a pixel of another owner's package")
@@ -144,10 +144,10 @@ func TestSoftIDsYieldToNames(t *testing.T) {
 	w := newTestCatalog(t)
 	w.apply(twoOwners)
 	soft := func(id, name string) *Package {
-		return &Package{Package: catalog.Package{ID: id, Owner: "acme", Name: name, Type: catalog.NPM}, SoftID: true}
+		return &Package{ID: id, Owner: "acme", Name: name, Type: catalog.NPM, SoftID: true}
 	}
 	doc := &Document{
-		Organizations: []Organization{{Organization: catalog.Organization{Name: "kim"}, IfMissing: true}},
+		Organizations: []Organization{{Name: "kim", IfMissing: true}},
 		Packages:      []*Package{soft("package-a", "new"), soft("other", "a")},
 	}
 	plan, problems := doc.Plan(w.store.View(), w.opts)

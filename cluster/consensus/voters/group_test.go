@@ -60,8 +60,8 @@ func (c *cluster) join(id, region string) {
 	c.mu.Lock()
 	first := len(c.nodes) == 0
 	c.nodes[id] = &clusterNode{
-		Candidate: Candidate{ID: id, Region: region, Address: "address-" + id, Alive: true, Since: time.Now(), Compatible: true},
-		dir:       c.t.TempDir(),
+		ID: id, Region: region, Address: "address-" + id, Alive: true, Since: time.Now(), Compatible: true,
+		dir: c.t.TempDir(),
 	}
 	c.mu.Unlock()
 	if first {

@@ -32,7 +32,7 @@ func (b *fakeBackups) OpenStatistics(context.Context, *status.EarlierBackup) (*p
 	if b.noStore {
 		return nil, peers.ErrNoStore
 	}
-	return &peers.Copy{CopyInfo: status.CopyInfo{Node: "oslo"}, ReadCloser: io.NopCloser(strings.NewReader(""))}, nil
+	return &peers.Copy{Node: "oslo", ReadCloser: io.NopCloser(strings.NewReader(""))}, nil
 }
 
 func (*fakeBackups) Write(_ context.Context, w io.Writer, r wire.BackupRequest, statistics *peers.Copy) error {

@@ -106,7 +106,7 @@ func (env *testEnv) identify(token string) access.Identity {
 	id := access.Identity{User: user, Token: &catalog.Token{ID: "t", Scopes: []catalog.Scope{catalog.ScopeRead, catalog.ScopeWrite, catalog.ScopeExport}}}
 	if limited {
 		id.Token.Scopes = nil
-		for _, s := range strings.Split(scopes, ",") {
+		for s := range strings.SplitSeq(scopes, ",") {
 			id.Token.Scopes = append(id.Token.Scopes, catalog.Scope(s))
 		}
 	}

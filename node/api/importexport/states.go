@@ -137,7 +137,7 @@ func (h *Handler) listImports(w http.ResponseWriter, r *http.Request) error {
 
 	var states []imports.Status
 	for _, list := range query["status"] {
-		for _, s := range strings.Split(list, ",") {
+		for s := range strings.SplitSeq(list, ",") {
 			switch status := imports.Status(s); status {
 			case imports.Importing, imports.Done, imports.Aborted:
 				states = append(states, status)

@@ -88,7 +88,7 @@ func backupThatLacks(t *testing.T, lacks string) []byte {
 	database, err := os.Open(path)
 	require.NoError(t, err)
 	defer database.Close()
-	description, err := json.Marshal(status.CopyInfo{Contents: contents, Shortfall: status.Shortfall{Lacks: lacks}, Retention: new(backupRetention)})
+	description, err := json.Marshal(status.CopyInfo{Contents: contents, Lacks: lacks, Retention: new(backupRetention)})
 	require.NoError(t, err)
 
 	var file bytes.Buffer

@@ -80,7 +80,7 @@ func (rec *Recovery) restore(ctx context.Context, dir string, s *cluster.Survivo
 	}
 	defer b.close() //nolint:errcheck // it was only read
 
-	r := &run{backup: b, Target: Target{Dir: dir, Replace: true}, storeDir: filepath.Join(dir, storeFolder), lostVoter: rec.Voter}
+	r := &run{backup: b, Dir: dir, Replace: true, storeDir: filepath.Join(dir, storeFolder), lostVoter: rec.Voter}
 	r.adapt = func(view *catalog.View, sealer *keys.Sealer) (*catalog.View, error) {
 		return safeguard.Carry(view, sealer, sealer.ClusterID(), rec.safeguards)
 	}

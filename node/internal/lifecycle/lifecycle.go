@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 )
 
@@ -33,8 +34,7 @@ func (s *Stack) Push(name string, stop func(context.Context) error) {
 // returns an error and continues with the next one.
 func (s *Stack) Stop(ctx context.Context) error {
 	var errs []error
-	for i := len(s.steps) - 1; i >= 0; i-- {
-		st := s.steps[i]
+	for _, st := range slices.Backward(s.steps) {
 		begun := time.Now()
 		done := make(chan error, 1)
 		go func() { done <- st.stop(ctx) }()

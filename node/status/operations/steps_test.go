@@ -27,7 +27,7 @@ func TestNoBackupIsDeniedWhileANodeIsAway(t *testing.T) {
 		"another backup is known":     {own: problems.Observed{Backup: made}, other: away, want: "The last known backup is from 4 Mar 2026, 05:06 UTC."},
 		"all backups are known":       {own: problems.Observed{Backup: made}, other: responds, want: "The last backup is from 4 Mar 2026, 05:06 UTC."},
 	} {
-		self := problems.Node{Member: member.Member{Name: "eu1", State: member.StateAlive, Report: new(member.Report)}, Observed: tt.own}
+		self := problems.Node{Name: "eu1", State: member.StateAlive, Report: new(member.Report), Observed: tt.own}
 		step := backupStepOf(problems.BackupStateOf([]problems.Node{self, {Member: tt.other}}))
 		assert.Contains(t, step.Detail, tt.want, name)
 	}

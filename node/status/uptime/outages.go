@@ -119,7 +119,7 @@ func (o *Outages) addOutageUntil(now time.Time) {
 		return
 	}
 
-	found := outage{Span: report.Span{From: lastRan, To: now}, Region: o.region, Cluster: o.cluster, ofThisStart: true}
+	found := outage{From: lastRan, To: now, Region: o.region, Cluster: o.cluster, ofThisStart: true}
 	from, to := found.wholeMinutes()
 	if !from.Before(to) {
 		return

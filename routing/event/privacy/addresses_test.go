@@ -58,7 +58,7 @@ func TestNoVariableKeepsAnAddress(t *testing.T) {
 		{"type", "std::vector, Cafe::Add, a1::bar", kept},
 	} {
 		e := &event.Event{Version: "7.7.7.7", Variables: []event.Variable{{Name: test.name, Value: test.value}, {Name: "other", Value: "x"}}}
-		Apply(e, nil, Client{Source: event.Source{Addr: netip.MustParseAddr("::ffff:192.0.2.1")}})
+		Apply(e, nil, Client{Addr: netip.MustParseAddr("::ffff:192.0.2.1")})
 
 		isRemoved := len(e.Variables) == 1
 		assert.Equal(t, test.want, isRemoved, "whether %s=%s is removed; %v are left", test.name, test.value, e.Variables)

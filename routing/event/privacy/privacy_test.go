@@ -25,7 +25,7 @@ func TestOnlyTheClientsAddressLeavesAText(t *testing.T) {
 		{"127.0.0.1", "http://127.0.0.1:4000/", "http://127.0.0.1:4000/"},
 	} {
 		e := event.Event{UserAgent: c.text}
-		Apply(&e, nil, Client{Source: event.Source{Addr: netip.MustParseAddr(c.addr)}})
+		Apply(&e, nil, Client{Addr: netip.MustParseAddr(c.addr)})
 		if e.UserAgent != c.want {
 			t.Errorf("%s from %s: got %s, want %s", c.text, c.addr, e.UserAgent, c.want)
 		}
@@ -57,12 +57,12 @@ func TestADeclaredVariableKeepsFourNumbersThatAreNotTheClients(t *testing.T) {
 		client   Client
 		want     string
 	}{
-		"another address":    {declared, Client{Source: event.Source{Addr: other}}, "8.0.4.1"},
+		"another address":    {declared, Client{Addr: other}, "8.0.4.1"},
 		"our own export":     {declared, Client{Vetted: true}, "8.0.4.1"},
-		"its own address":    {declared, Client{Source: event.Source{Addr: own}}, ""},
-		"a claimed address":  {declared, Client{Source: event.Source{Addr: other}, Others: []netip.Addr{own}}, ""},
+		"its own address":    {declared, Client{Addr: own}, ""},
+		"a claimed address":  {declared, Client{Addr: other, Others: []netip.Addr{own}}, ""},
 		"an unknown address": {declared, Client{}, ""},
-		"no declaration":     {nil, Client{Source: event.Source{Addr: other}}, ""},
+		"no declaration":     {nil, Client{Addr: other}, ""},
 	} {
 		e := event.Event{Variables: []event.Variable{{Name: "runtime", Value: "8.0.4.1"}}}
 		Apply(&e, c.settings, c.client)

@@ -148,8 +148,8 @@ func npm(a *agent, c *Client) {
 // jvm reads "Apache-Maven/V (Java V; Linux V)".
 func jvm(a *agent, c *Client) {
 	for _, s := range a.comments {
-		if i := strings.Index(s, "Java"); i >= 0 {
-			extra(c, "java_version", versionOf(strings.TrimLeft(s[i+len("Java"):], "/ ")))
+		if _, after, ok := strings.Cut(s, "Java"); ok {
+			extra(c, "java_version", versionOf(strings.TrimLeft(after, "/ ")))
 			break
 		}
 	}

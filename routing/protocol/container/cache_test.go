@@ -83,7 +83,7 @@ func TestRegistryThatStopsRequiringTokensGetsRedirects(t *testing.T) {
 
 func TestCachedManifestIsOnlyForEqualRequests(t *testing.T) {
 	for _, other := range []string{asUser, "|Accept: c/d"} { // the latter is a second line, as Docker sends them
-		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
+		scripted(t, catalog.Image{AllowPrivatePulls: true}, func(s *script) {
 			s.answers = map[string]string{"r.test": withToken, "/token": `200 {"token": "t"}`, "as t /manifests/1": "200 a"}
 			s.expect(getTag+"|Accept: a/b", "200 a")
 			s.answers["as t /manifests/1"], s.answers["as user /manifests/1"] = "200 b", "200 b"
@@ -385,7 +385,7 @@ func TestRegistryFailuresAreRecorded(t *testing.T) {
 		{request: "HEAD blobs/" + someSHA256, answer: "401", want: 0},
 		{request: "GET blobs/" + someSHA256 + asUser, answer: "503", private: true, want: 0},
 	} {
-		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: tt.private}}, func(s *script) {
+		scripted(t, catalog.Image{AllowPrivatePulls: tt.private}, func(s *script) {
 			s.answers["r.test"] = tt.answer
 			s.ask(tt.request)
 			var want []event.Event
@@ -516,7 +516,7 @@ func TestOnlyPublicResponsesMayBeStoredByOthers(t *testing.T) {
 			{as: asUser, want: "private, no-store"},
 			{mirrorFor: "CN", as: asUser, want: "private, no-store"},
 		} {
-			image := catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}
+			image := catalog.Image{AllowPrivatePulls: true}
 			if tt.mirrorFor != "" {
 				image.Mirrors = []catalog.Mirror{{For: []string{tt.mirrorFor}, Origin: "m.test"}}
 			}
@@ -534,7 +534,7 @@ func TestOnlyPublicResponsesMayBeStoredByOthers(t *testing.T) {
 }
 
 func TestPrivateManifestsAreCheckedAndPassedOn(t *testing.T) {
-	scripted(t, catalog.Image{FailoverRegistries: []string{"copy.test"}, PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
+	scripted(t, catalog.Image{FailoverRegistries: []string{"copy.test"}, AllowPrivatePulls: true}, func(s *script) {
 		byDigest := "manifests/" + sum("a")
 		s.answers = map[string]string{"copy.test": "200 a", "r.test": "200 a|Docker-Content-Digest: "}
 		w := s.expect("GET "+byDigest+asUser+"|Accept: a/b|User-Agent: x|If-None-Match: y|If-Modified-Since: then|Range: bytes=0-1|Cookie: z", "200 a")
@@ -563,7 +563,7 @@ func TestPrivateManifestsAreCheckedAndPassedOn(t *testing.T) {
 
 func TestEventsOfAPull(t *testing.T) {
 	for _, as := range []string{"", asUser} {
-		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
+		scripted(t, catalog.Image{AllowPrivatePulls: true}, func(s *script) {
 			list := `{"manifests":[{"digest":"` + sum("a") + `","platform":{"os":"linux","architecture":"x86_64"}}]}`
 			s.answers = map[string]string{"/manifests/1": "200 " + list + "|Content-Type: " + imageIndex, sum("a"): "200 a", sum("b"): "307|Location: https://cdn.test/b", "/tags/list": "200 {}"}
 			for _, request := range []string{getTag, "GET manifests/" + sum("a"), "GET blobs/" + sum("a"), "GET blobs/" + sum("b"), "GET tags/list"} {

@@ -85,7 +85,7 @@ func (h *Handler) exchange(ctx context.Context, q loginRequest) (g grant, err er
 	case required.access == accessLogin && required.basic && q.credentials.refresh == "":
 		login = h.tryBasic
 	case required.access == accessOpen:
-		return grant{clientToken: clientToken{kind: tokenAnonymous}, lifetime: anonymousLifetime}, nil
+		return grant{kind: tokenAnonymous, lifetime: anonymousLifetime}, nil
 	default:
 		return grant{}, fmt.Errorf("%w: the registry uses an unsupported authentication method", errUnchecked)
 	}
@@ -191,8 +191,8 @@ func (h *Handler) requestToken(ctx context.Context, q loginRequest, required aut
 	}
 
 	g := grant{
-		clientToken: clientToken{kind: tokenBearer, registry: q.at.root(), value: answer.value()},
-		lifetime:    answer.lifetime(),
+		kind: tokenBearer, registry: q.at.root(), value: answer.value(),
+		lifetime: answer.lifetime(),
 	}
 	if validToken(answer.RefreshToken) {
 		g.refresh = answer.RefreshToken
@@ -245,8 +245,8 @@ func (h *Handler) tryBasic(ctx context.Context, q loginRequest, _ authRequiremen
 	}
 
 	return grant{
-		clientToken: clientToken{kind: tokenBasic, registry: q.at.root(), value: q.basic()},
-		lifetime:    basicLifetime,
+		kind: tokenBasic, registry: q.at.root(), value: q.basic(),
+		lifetime: basicLifetime,
 	}, nil
 }
 

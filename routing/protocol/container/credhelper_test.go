@@ -67,7 +67,7 @@ func TestHelperReplacesExpiredPasswords(t *testing.T) {
 					}
 					return tt.user, password, nil
 				})})
-				rules := host(catalog.Image{Name: "app", Registry: "registry.example", Repository: "acme/app", PrivatePulls: catalog.PrivatePulls{ServeStored: true}})
+				rules := host(catalog.Image{Name: "app", Registry: "registry.example", Repository: "acme/app", ServeStored: true})
 				for time.Since(start) < 48*time.Hour {
 					r := httptest.NewRequest(http.MethodGet, "https://get.example/v2/app/manifests/1", nil)
 					r.SetBasicAuth("x", gatewayToken)

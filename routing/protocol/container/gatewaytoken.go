@@ -104,8 +104,8 @@ func (h *Handler) sealClaims(claims gatewayClaims) (grant, error) {
 	}
 
 	return grant{
-		clientToken: clientToken{kind: tokenGateway, value: encodeSealed(sealed)},
-		lifetime:    gatewayTokenLifetime,
+		kind: tokenGateway, value: encodeSealed(sealed),
+		lifetime: gatewayTokenLifetime,
 	}, nil
 }
 

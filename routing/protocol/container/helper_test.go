@@ -387,7 +387,7 @@ func index(t testing.TB) v1.ImageIndex {
 		{OS: "linux", Architecture: "arm64", Variant: "v8"},
 		{OS: "unknown", Architecture: "unknown"},
 	} {
-		adds = append(adds, mutate.IndexAddendum{Add: image(t), Descriptor: v1.Descriptor{Platform: &platform}})
+		adds = append(adds, mutate.IndexAddendum{Add: image(t), Platform: &platform})
 	}
 	return mutate.IndexMediaType(mutate.AppendManifests(empty.Index, adds...), types.OCIImageIndex)
 }

@@ -31,7 +31,7 @@ type loginGateway struct {
 
 func newLoginGateway(options ...func(*Options)) *loginGateway {
 	b := &loginGateway{rules: host(catalog.Image{
-		Name: "app", Registry: "registry.example", Repository: "acme/app", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true, ServeStored: true},
+		Name: "app", Registry: "registry.example", Repository: "acme/app", AllowPrivatePulls: true, ServeStored: true,
 	})}
 	opts := Options{Origins: fakeOrigins(func(r *http.Request) (*http.Response, error) {
 		if r.URL.Path != "/token" {
@@ -150,7 +150,7 @@ func TestPasswordGuessesAreLimitedWithBasicAuth(t *testing.T) {
 			}
 			return reply(r, 401, "", "Www-Authenticate", `Basic realm="x"`), nil
 		})})
-		rules := host(catalog.Image{Name: "app", Registry: "registry.example", Repository: "acme/app", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}})
+		rules := host(catalog.Image{Name: "app", Registry: "registry.example", Repository: "acme/app", AllowPrivatePulls: true})
 		for i := range 50 {
 			token := clientToken{tokenBasic, "https://registry.example", credentials{user: "alice", password: fmt.Sprint(i)}.basic()}
 			r := httptest.NewRequest(http.MethodGet, "https://get.example/v2/app/manifests/1", nil)
@@ -215,7 +215,7 @@ func TestOutageOfALoginIsNoWrongPassword(t *testing.T) {
 		{challenge: "refuse", want: unchecked},
 		{challenge: "401|Www-Authenticate: Negotiate", want: unchecked},
 	} {
-		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
+		scripted(t, catalog.Image{AllowPrivatePulls: true}, func(s *script) {
 			login := func(password int, answer, want string) {
 				authorization := basicHeader("alice", fmt.Sprint(password))
 				s.answers = map[string]string{"r.test": tt.challenge, "other.test": "200", "as " + authorization + " /token": answer, "as " + authorization + " /v2/": answer}
@@ -235,7 +235,7 @@ func TestOutageOfALoginIsNoWrongPassword(t *testing.T) {
 
 func TestFailuresOfAStoredCredentialAreNotTheClients(t *testing.T) {
 	for answer, want := range map[string]string{"503": "502", "401": "403", `200 {"token": "refused"}`: "403"} {
-		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{ServeStored: true}}, func(s *script) {
+		scripted(t, catalog.Image{ServeStored: true}, func(s *script) {
 			vault := newMemoryVault(s.t)
 			vault.addToken(gatewayToken, "acme")
 			vault.store("acme", "r.test", Credential{ID: "c", Username: "bot", Password: "x", ServePrivate: true})
@@ -288,7 +288,7 @@ func TestSimultaneousLoginsAllGetAToken(t *testing.T) {
 
 func TestLoginGoesToTheRegistryOfItsFirstPrivateImage(t *testing.T) {
 	private := func(name, registry, tokenHost string) catalog.Image {
-		return catalog.Image{Name: name, Registry: registry, Repository: "x/" + name, PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true, TokenHost: tokenHost}}
+		return catalog.Image{Name: name, Registry: registry, Repository: "x/" + name, AllowPrivatePulls: true, TokenHost: tokenHost}
 	}
 	h := host(catalog.Image{Name: "public", Registry: "r.test", Repository: "x/public"},
 		private("a", "r.test", "auth.test"), private("b", "r.test", "auth.test"), private("c", "r.test", ""), private("d", "other.test", "auth.test"))
@@ -303,12 +303,12 @@ func TestGatewayLoginGrantsStoredImagesOfOneOwner(t *testing.T) {
 	h, vault := fakeHost{}, newMemoryVault(t)
 	vault.addToken(gatewayToken, "acme", "orbit")
 	for name, owner := range map[string]string{"a": "acme", "b": "acme", "public": "acme", "second": "orbit", "hidden": "globex"} {
-		h[name] = rule(catalog.Image{Name: name, PrivatePulls: catalog.PrivatePulls{ServeStored: name != "public"}})
+		h[name] = rule(catalog.Image{Name: name, ServeStored: name != "public"})
 		h[name].Package.Owner = owner
 	}
 	synctest.Test(t, func(t *testing.T) {
 		handler := &Handler{vault: vault}
-		g, _, _ := handler.gatewayLogin(tokenRequest{credentials: credentials{password: gatewayToken}, names: strings.Fields("hidden public a second b"), scopes: 5}, h)
+		g, _, _ := handler.gatewayLogin(tokenRequest{password: gatewayToken, names: strings.Fields("hidden public a second b"), scopes: 5}, h)
 		want := gatewayClaims{"id of " + gatewayToken, "acme", []string{"a", "b"}, time.Now().Unix() + 300}
 		for _, later := range []time.Duration{gatewayTokenLifetime - time.Second, time.Second} {
 			time.Sleep(later)
@@ -324,7 +324,7 @@ func TestGatewayLoginGrantsStoredImagesOfOneOwner(t *testing.T) {
 }
 
 func TestTokenOfAStoredCredentialIsReplacedWhenItExpires(t *testing.T) {
-	scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{ServeStored: true}}, func(s *script) {
+	scripted(t, catalog.Image{ServeStored: true}, func(s *script) {
 		vault, get := newMemoryVault(s.t), getTag+"|Authorization: "+basicHeader("x", gatewayToken)
 		vault.addToken(gatewayToken, "acme")
 		vault.store("", "r.test", Credential{ID: "o", Username: "operator", Password: "x", ServePrivate: true})
@@ -353,7 +353,7 @@ func TestLoginsAtRegistriesWithAnOpenRoot(t *testing.T) {
 	for repository, want := range map[string]clientToken{
 		"200": {kind: tokenAnonymous}, withToken: {tokenBearer, "https://r.test", "t"}, basic: {tokenBasic, "https://r.test", credentials{user: "alice", password: "right"}.basic()},
 	} {
-		scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
+		scripted(t, catalog.Image{AllowPrivatePulls: true}, func(s *script) {
 			const login = "GET /v2/_token?scope=repository(plugin):app:*|Authorization: "
 			right := basicHeader("alice", "right")
 			s.answers = map[string]string{"/v2/": "200", "r.test": repository, "as " + right + " /token": `200 {"token": "t"}`, "as " + right + " /tags/list": "200"}
@@ -400,7 +400,7 @@ func TestClientsAreLimitedByNetworkOrElseByName(t *testing.T) {
 }
 
 func TestRejectedLoginPausesOnlyItself(t *testing.T) {
-	scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
+	scripted(t, catalog.Image{AllowPrivatePulls: true}, func(s *script) {
 		login := "GET /token?scope=repository:app:pull|Authorization: " + basicHeader("alice", "right")
 		s.answers = map[string]string{"r.test": withToken, "other.test": `401|Www-Authenticate: Bearer realm="https://other.test/token"`, "/token": "403"}
 		s.expect(login, "401")

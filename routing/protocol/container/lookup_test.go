@@ -53,7 +53,7 @@ func TestListsOfTagsAndPlatforms(t *testing.T) {
 }
 
 func TestLookupsUseOnlyPasswordsThatMayServe(t *testing.T) {
-	scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{ServeStored: true}}, func(s *script) {
+	scripted(t, catalog.Image{ServeStored: true}, func(s *script) {
 		vault := newMemoryVault(s.t)
 		s.vault, s.answers = vault, map[string]string{
 			"r.test": withToken, "/token": "401", "as " + basicHeader("bot", "right") + " /token": `200 {"token": "t"}`,

@@ -77,7 +77,7 @@ func (p *pull) authenticate() error {
 	}
 
 	g, err := p.handler.login(p.r, loginRequest{
-		credentials:      credentials{user: user, password: password},
+		user: user, password: password,
 		credentialPolicy: p.upstream.credentialPolicy,
 		owner:            p.upstream.owner,
 		at:               ep,

@@ -49,7 +49,7 @@ func newPrivateRegistry(t testing.TB, public ...string) *privateRegistry {
 func (v *privateRegistry) privateImage(name, repository string) catalog.Image {
 	return catalog.Image{
 		Name: name, Registry: v.host(), Repository: repository, PlainHTTP: true,
-		PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true, TokenHost: hostPort(v.auth)},
+		AllowPrivatePulls: true, TokenHost: hostPort(v.auth),
 	}
 }
 
@@ -543,7 +543,7 @@ func FuzzParsePass(f *testing.F) {
 
 func TestOnlyChallengesForPrivateImagesNameTheTokenServer(t *testing.T) {
 	public := catalog.Image{Name: "open", Registry: "r.test", Repository: "acme/open"}
-	private := catalog.Image{Name: "secret", Registry: "r.test", Repository: "acme/secret", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}
+	private := catalog.Image{Name: "secret", Registry: "r.test", Repository: "acme/secret", AllowPrivatePulls: true}
 	g, mixed, base := newLoginGateway(), host(public, private), target{kind: apiBase}
 	const bearer, scope = `Bearer realm="http://get.test/token",service="get.test"`, `,scope="repository:secret:pull"`
 

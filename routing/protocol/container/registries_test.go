@@ -72,7 +72,7 @@ func TestUpstreamOf(t *testing.T) {
 			upstream{endpoints: []endpoint{{"https", dockerHub.host, "a/b"}, {"http", "m.test", "a/b"}}, alwaysProxy: true},
 		},
 		{
-			rule(catalog.Image{Registry: "docker.io", Repository: "alpine", FailoverRegistries: []string{"mirror.gcr.io"}, PrivatePulls: catalog.PrivatePulls{ServeStored: true}}),
+			rule(catalog.Image{Registry: "docker.io", Repository: "alpine", FailoverRegistries: []string{"mirror.gcr.io"}, ServeStored: true}),
 			upstream{endpoints: []endpoint{{"https", dockerHub.host, "library/alpine"}, {"https", "mirror.gcr.io", "library/alpine"}}, stored: true},
 		},
 		{
@@ -80,7 +80,7 @@ func TestUpstreamOf(t *testing.T) {
 			upstream{endpoints: []endpoint{{"https", "r.test", "acme/app"}}, alwaysProxy: true, credentialPolicy: credentialPolicy{true, "auth.test"}},
 		},
 		{
-			&table.Rule{Collection: &catalog.Collection{Owner: "acme", Registry: "r.test", PlainHTTP: true, PrivatePulls: catalog.PrivatePulls{ServeStored: true}}},
+			&table.Rule{Collection: &catalog.Collection{Owner: "acme", Registry: "r.test", PlainHTTP: true, ServeStored: true}},
 			upstream{endpoints: []endpoint{{"http", "r.test", "acme/app"}}, stored: true},
 		},
 	} {

@@ -34,20 +34,20 @@ func (set readActions) scope(repository string) string {
 //	type [ "(" class ")" ] ":" name ":" actions
 func parseScope(scope string) (name string, actions readActions, ok bool) {
 	kind, rest, _ := strings.Cut(scope, ":")
-	i := strings.LastIndexByte(rest, ':')
+	name, asked, found := strings.CutLast(rest, ":")
 	isRepository := kind == "repository" || strings.HasPrefix(kind, "repository(")
-	if i < 0 || !isRepository || !validName(rest[:i]) {
+	if !found || !isRepository || !validName(name) {
 		return "", 0, false
 	}
 
 	pulls := false
-	for action := range strings.SplitSeq(rest[i+1:], ",") {
+	for action := range strings.SplitSeq(asked, ",") {
 		pulls = pulls || action == "pull" || action == "*"
 		if bit := slices.Index(readActionNames, action); bit >= 0 {
 			actions |= 1 << bit
 		}
 	}
-	return rest[:i], actions, pulls || actions != 0
+	return name, actions, pulls || actions != 0
 }
 
 // challengedActions returns the actions that the challenge in a 401 or 403 response requires for a repository. It ignores the

@@ -116,12 +116,12 @@ func (h *Handler) authorizationOf(ctx context.Context, cr Credential, key vaultK
 // helper, it asks the helper for a new password.
 func (h *Handler) exchangeStored(ctx context.Context, cr Credential, ep endpoint, actions readActions) (grant, error) {
 	q := loginRequest{
-		credentials:      credentials{user: cr.Username, password: cr.Password},
-		credentialPolicy: credentialPolicy{allowed: true, tokenHost: cr.TokenHost},
-		owner:            cr.Owner,
-		at:               ep,
-		repositories:     []string{ep.repository},
-		actions:          actions,
+		user: cr.Username, password: cr.Password,
+		allowed: true, tokenHost: cr.TokenHost,
+		owner:        cr.Owner,
+		at:           ep,
+		repositories: []string{ep.repository},
+		actions:      actions,
 	}
 	if cr.Helper == nil {
 		return h.exchange(ctx, q)

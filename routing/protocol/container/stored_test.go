@@ -110,7 +110,7 @@ func newGatewayWithVault(t *testing.T, v *privateRegistry, list ...catalog.Image
 
 // storedImage returns an image that is served with stored credentials.
 func storedImage(v *privateRegistry, name, repository string) catalog.Image {
-	return catalog.Image{Name: name, Registry: v.host(), Repository: repository, PlainHTTP: true, PrivatePulls: catalog.PrivatePulls{ServeStored: true}}
+	return catalog.Image{Name: name, Registry: v.host(), Repository: repository, PlainHTTP: true, ServeStored: true}
 }
 
 func TestPrivatePullWithGatewayToken(t *testing.T) {

@@ -123,7 +123,7 @@ func (h *Handler) login(r *http.Request, q loginRequest) (grant, error) {
 }
 
 // anonymousGrant is for clients without credentials. It needs no request to a registry.
-var anonymousGrant = grant{clientToken: clientToken{kind: tokenAnonymous}, lifetime: anonymousLifetime}
+var anonymousGrant = grant{kind: tokenAnonymous, lifetime: anonymousLifetime}
 
 func outcomeOf(err error) string {
 	switch {

@@ -218,7 +218,7 @@ func TestDeletedMovingTagOutlivesAnOutage(t *testing.T) {
 }
 
 func TestClientWithoutAccessHidesNoPreviousVersion(t *testing.T) {
-	scripted(t, catalog.Image{PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}, func(s *script) {
+	scripted(t, catalog.Image{AllowPrivatePulls: true}, func(s *script) {
 		s.withdrawAtRegistry()
 		forMembers := s.answers
 

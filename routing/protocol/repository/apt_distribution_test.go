@@ -193,7 +193,7 @@ func TestFullIndexHasRoomForTheListsOfAllDistributions(t *testing.T) {
 		var names []string
 		names = append(names, distro.Codenames()...)
 		w.release("9", w.builds("9", strings.Join(names, " "))...)
-		for _, v := range strings.Fields("8 7 6 5 4") {
+		for v := range strings.FieldsSeq("8 7 6 5 4") {
 			w.release(v, w.large(v, 4)...)
 		}
 		x := w.expect("9 8 7 6")

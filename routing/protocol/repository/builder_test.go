@@ -260,7 +260,7 @@ func (w *world) expect(want string) *Index {
 
 func TestIndexFollowsReleasesAndDecisions(t *testing.T) {
 	leading(t, func(t *testing.T, w *world) {
-		for _, v := range strings.Fields("1 2 3 4 5 10 11-rc1") {
+		for v := range strings.FieldsSeq("1 2 3 4 5 10 11-rc1") {
 			w.release(v, w.file("a.deb", v, "a"), w.file("b.deb", v, "the same for another distribution"))
 		}
 		added := w.file("_added.deb", "10", "later")
@@ -500,7 +500,7 @@ func TestOnlyKeysThatClientsKeepAcceptingSign(t *testing.T) {
 	}
 	for _, k := range []Keys{own, replaced} {
 		private, _ := w.signer(k)
-		signed, _ := w.format.signList(&list{listID: listID{suite: Stable}}, epoch, private)
+		signed, _ := w.format.signList(&list{suite: Stable}, epoch, private)
 		block, _ := clearsign.Decode([]byte(signed))
 		signer, err := block.VerifySignature(trusted, nil)
 		require.NoError(t, err, "the first clients don't accept %s", k.Signing)
@@ -521,7 +521,7 @@ func TestOtherPackagesAndArchitecturesAreNoDuplicates(t *testing.T) {
 		}
 		w.release("1", w.file("a.deb", "1", "a"), other("rocket", "1", "arm64", false), other("tools", "1", "all", false),
 			other("rocket", "1.1", "amd64", true), other("docs", "1.2", "all", true))
-		for _, v := range strings.Fields("2 3 4 5 6") {
+		for v := range strings.FieldsSeq("2 3 4 5 6") {
 			w.release(v, releases.File{Name: "a.rpm"})
 		}
 		w.expect("1 1 1 1.2 1.1")
@@ -533,7 +533,7 @@ func TestEachProductKeepsItsOwnVersions(t *testing.T) {
 		p := *w.catalog.View().Package("p")
 		p.Routes = []catalog.Route{{ID: "r", Kind: catalog.TemplateRoute, IncomingPath: "/{version}/{file}", OutgoingURL: new("https://host.test/acme/rocket/releases/download/{version}/{file}")}}
 		w.apply(catalog.Op{Package: &p})
-		for _, v := range strings.Fields("2 3 4 5 6 7") {
+		for v := range strings.FieldsSeq("2 3 4 5 6 7") {
 			w.release(v, w.file("a.deb", v, "a"))
 		}
 		w.list.Releases = append(w.list.Releases, releases.Release{Tag: "agent-1.0", Files: []releases.File{w.file("a.deb", "1", "a")}})

@@ -8,7 +8,7 @@ import (
 func TestMainPackage(t *testing.T) {
 	release := func(suite, tag, names string) (files []Entry) {
 		for name := range strings.FieldsSeq(names) {
-			files = append(files, Entry{Content: Content{Name: name}, Suite: suite, Tag: tag})
+			files = append(files, Entry{Name: name, Suite: suite, Tag: tag})
 		}
 		return files
 	}
@@ -56,7 +56,7 @@ func TestMainPackage(t *testing.T) {
 		{
 			name:    "a file that is left out isn't named",
 			project: "kite",
-			files:   []Entry{{Content: Content{Name: "kite"}, Omitted: addedLater}},
+			files:   []Entry{{Name: "kite", Omitted: addedLater}},
 			want:    "",
 		},
 	} {

@@ -37,7 +37,7 @@ func (w *world) expectOmissions(x *Index, want ...Omission) {
 
 func TestFullIndexKeepsTheNewestOfEachLine(t *testing.T) {
 	leading(t, func(t *testing.T, w *world) {
-		for _, v := range strings.Fields("2.1.2 2.1.1 2.1.0 2.0.1 2.0.0 1.9.1 1.9.0") {
+		for v := range strings.FieldsSeq("2.1.2 2.1.1 2.1.0 2.0.1 2.0.0 1.9.1 1.9.0") {
 			w.release(v, w.large(v, 4)...)
 		}
 		x := w.expect("2.1.2 2.0.1 1.9.1")

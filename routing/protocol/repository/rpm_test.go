@@ -209,7 +209,7 @@ func TestADistributionWithoutRPMsGetsThoseOfTheNearestOlderOne(t *testing.T) {
 			var entries []Entry
 			for build := range strings.FieldsSeq(c.builds) {
 				parts := strings.Split(build, "-")
-				e := Entry{Content: Content{Name: parts[0], Version: build}, File: build, Suite: Stable, Tag: parts[1], BuiltFor: parts[2]}
+				e := Entry{Name: parts[0], Version: build, File: build, Suite: Stable, Tag: parts[1], BuiltFor: parts[2]}
 				if strings.HasSuffix(e.Tag, "rc") {
 					e.Suite = Next
 				}

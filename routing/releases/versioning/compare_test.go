@@ -30,12 +30,12 @@ func TestVersionsAreOrdered(t *testing.T) {
 }
 
 func TestPreReleasesAreToldFromCommits(t *testing.T) {
-	for _, version := range strings.Fields("2.0b3 2b3 v1.0a1 1.0.0-b2 2.0.0-M1 2.0.0.CR2 21-ea 1.0a1.dev2 1.0.0-test.1 1.2+dev") {
+	for version := range strings.FieldsSeq("2.0b3 2b3 v1.0a1 1.0.0-b2 2.0.0-M1 2.0.0.CR2 21-ea 1.0a1.dev2 1.0.0-test.1 1.2+dev") {
 		if !IsPreRelease(version) {
 			t.Errorf("%s is taken for a release", version)
 		}
 	}
-	for _, version := range strings.Fields("1.2.0-5-g3a41f9c 1.3.0+3a41f9c 1.3.0-3a41f9c 1.3.0+b1 1.3.0-3f2a41 1.1.1a 1.2-latest") {
+	for version := range strings.FieldsSeq("1.2.0-5-g3a41f9c 1.3.0+3a41f9c 1.3.0-3a41f9c 1.3.0+b1 1.3.0-3f2a41 1.1.1a 1.2-latest") {
 		if IsPreRelease(version) {
 			t.Errorf("%s is taken for a pre-release", version)
 		}

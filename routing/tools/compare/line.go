@@ -68,7 +68,7 @@ func (c *Comparison) parseLogged(r *accesslog.Request) (line, error) {
 
 	agent := text.ReplaceFunc(r.WithoutClient(r.UserAgent()), unicode.IsControl, ' ')
 	agent = cmp.Or(text.Clip(agent, maxUserAgent), c.opts.UserAgent)
-	l := line{Request: Request{Method: r.Method, URL: urlText(u), UserAgent: agent}, logged: true, status: r.Status}
+	l := line{Method: r.Method, URL: urlText(u), UserAgent: agent, logged: true, status: r.Status}
 
 	switch to := resolve(u, r.WithoutClient(r.Location)); {
 	case r.Status == http.StatusPartialContent, r.Status == http.StatusNotModified:

@@ -94,7 +94,7 @@ func (c *Comparison) listedLine(address, count string) (line, details, error) {
 		return line{}, details{}, err
 	}
 
-	l := line{Request: Request{Method: c.opts.Method, URL: urlText(u), UserAgent: c.opts.UserAgent}}
+	l := line{Method: c.opts.Method, URL: urlText(u), UserAgent: c.opts.UserAgent}
 	return l, details{requests: parseCount(count), lacksCount: !wholeNumber.MatchString(count)}, nil
 }
 

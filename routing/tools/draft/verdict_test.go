@@ -109,7 +109,7 @@ func TestVerdicts(t *testing.T) {
 		"fails cr.test/404:1: cr.test: The registry has no image with this name and": pull("404", "/manifests/1"),
 		"fails cr.test/404: cr.test: The registry has no image with this name.":      pull("404", "/tags/list"),
 		"unsure cr.test/401: The registry requires": {URL: "https://get.test/v2/401/blobs/x", Collection: &catalog.Collection{
-			Owner: "acme", Registry: "cr.test", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true},
+			Owner: "acme", Registry: "cr.test", AllowPrivatePulls: true,
 		}},
 		"fails o.test/404: o.test: The server has no file":                                      download("404"),
 		"fails o.test/403: o.test: The server denies access":                                    download("403"),

@@ -148,7 +148,7 @@ func TestOnlyImagesWithAllPulledTagsAreReady(t *testing.T) {
 				return newRegistry(t, images)
 			}
 			old, next := serve(c.old), serve(c.next)
-			image := catalog.Image{Repository: "acme/app", PrivatePulls: catalog.PrivatePulls{AllowPrivatePulls: true}}
+			image := catalog.Image{Repository: "acme/app", AllowPrivatePulls: true}
 
 			v := check(t, c.password, old.host, next.host, image, "0.9", "1", "2", pinned, "../no tag")
 			assert.Equal(t, c.want, v.Obstacle, "obstacle, with the error %v", v.Err)
@@ -179,7 +179,7 @@ func TestRegistryThatLimitsRequestsGetsNoMore(t *testing.T) {
 }
 
 func TestPlans(t *testing.T) {
-	image := catalog.Image{Registry: "old:5000", Repository: "acme/tools/app", PlainHTTP: true, PrivatePulls: catalog.PrivatePulls{TokenHost: "auth.old"}}
+	image := catalog.Image{Registry: "old:5000", Repository: "acme/tools/app", PlainHTTP: true, TokenHost: "auth.old"}
 	for to, want := range map[string]*catalog.Image{
 		" GHCR.io ":              {Registry: "ghcr.io", Repository: "acme/tools/app"},
 		"https://ghcr.io/a/b/":   {Registry: "ghcr.io", Repository: "a/b/tools/app", Name: "acme/tools/app"},

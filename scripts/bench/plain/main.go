@@ -114,7 +114,7 @@ func run(dir, work, owner string, psql []string) (err error) {
 // csvColumns returns column definitions as 'name': 'TYPE' pairs.
 func csvColumns(definitions string) string {
 	var list []string
-	for _, c := range strings.Split(definitions, ",") {
+	for c := range strings.SplitSeq(definitions, ",") {
 		f := strings.Fields(c)
 		list = append(list, "'"+f[0]+"': '"+f[1]+"'")
 	}
@@ -129,7 +129,7 @@ func export(ctx context.Context, from, to string) (rows int64, last time.Time, e
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	var names []string
-	for _, c := range strings.Split(columns, ",") {
+	for c := range strings.SplitSeq(columns, ",") {
 		names = append(names, strings.Fields(c)[0])
 	}
 	res, err := db.ExecContext(ctx, "COPY (SELECT "+strings.Join(names, ", ")+" FROM events_raw) TO '"+to+"' (FORMAT csv, HEADER false)")

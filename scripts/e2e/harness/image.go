@@ -48,8 +48,8 @@ func NewIndex(t *testing.T, format Format) v1.ImageIndex {
 	index := mutate.IndexMediaType(empty.Index, format.index)
 	for _, arch := range []string{"amd64", "arm64"} {
 		index = mutate.AppendManifests(index, mutate.IndexAddendum{
-			Add:        plain{NewImage(t, format, arch)},
-			Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: arch}},
+			Add:      plain{NewImage(t, format, arch)},
+			Platform: &v1.Platform{OS: "linux", Architecture: arch},
 		})
 	}
 	return index

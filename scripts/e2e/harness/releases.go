@@ -120,7 +120,7 @@ type Apt struct{ root string }
 func NewApt(t *testing.T, sources string) *Apt {
 	t.Helper()
 	a := &Apt{t.TempDir()}
-	for _, name := range strings.Fields(`etc/apt/apt.conf.d/.keep etc/apt/preferences.d/.keep var/lib/dpkg/status var/log/apt/.keep var/cache/apt/archives/partial/.keep var/lib/apt/lists/partial/.keep`) {
+	for name := range strings.FieldsSeq(`etc/apt/apt.conf.d/.keep etc/apt/preferences.d/.keep var/lib/dpkg/status var/log/apt/.keep var/cache/apt/archives/partial/.keep var/lib/apt/lists/partial/.keep`) {
 		writeBelow(t, a.root, name, "")
 	}
 	a.Write(t, "etc/apt/sources.list.d/acme.sources", sources)

@@ -108,7 +108,7 @@ var sample = fakeCatalog{
 	{ID: "p1", Owner: "acme", Name: "tool", Type: catalog.Docker},
 	{ID: "p2", Owner: "acme", Name: "tool", Type: catalog.Python},
 	{ID: "p3", Owner: "acme", Name: "lib/with/slashes", Type: catalog.File},
-	{ID: "p4", Owner: "acme", Name: "secret", Type: catalog.Docker, Image: &catalog.Image{PrivatePulls: catalog.PrivatePulls{ServeStored: true}}},
+	{ID: "p4", Owner: "acme", Name: "secret", Type: catalog.Docker, Image: &catalog.Image{ServeStored: true}},
 	{ID: "any id/at all", Owner: "acme", Name: "äöü", Type: catalog.NPM},
 }
 

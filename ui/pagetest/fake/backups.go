@@ -19,7 +19,7 @@ type Backups struct {
 
 // OpenStatistics implements admin.Backups.
 func (b Backups) OpenStatistics(context.Context, *status.EarlierBackup) (*peers.Copy, error) {
-	return &peers.Copy{CopyInfo: status.CopyInfo{Shortfall: status.Shortfall{Lacks: b.Lacks}}, ReadCloser: http.NoBody}, nil
+	return &peers.Copy{Lacks: b.Lacks, ReadCloser: http.NoBody}, nil
 }
 
 // Write implements admin.Backups.

@@ -35,8 +35,6 @@ const (
 // passwordHash is the hash of Password with the lowest cost.
 const passwordHash = "$argon2id$v=19$m=64,t=1,p=1$c2l4dGVlbiBieXRlcyBvaw$rogE7y4WCBLdD/gxvSy5xSnK225whQ0ppeJmnPSXZ3c"
 
-func ref(s string) *string { return &s }
-
 // nodeActor is the actor of the sample's changes. Most of them are dated with the variable "made".
 var (
 	nodeActor = catalog.Actor{Kind: "node"}
@@ -140,9 +138,9 @@ func samplePackages() []*catalog.Package {
 			ID: "p-agent", Owner: "acme", Type: catalog.File, Name: "agent",
 			ShortDescription: "Release archives of the agent",
 			Routes: []catalog.Route{
-				{ID: "r1", IncomingPath: "/agent/{version}/agent-{platform}.tar.gz", OutgoingURL: ref("https://github.com/acme/agent/releases/download/v{version}/agent-{platform}.tar.gz"), FailoverOrigins: []string{"https://mirror.acme.example/agent/{version}/agent-{platform}.tar.gz"}},
-				{ID: "r2", IncomingPath: "/install.sh", OutgoingURL: ref("https://acme.example/install.sh"), RedirectStatus: 301},
-				{ID: "r3", Kind: catalog.RegexpRoute, IncomingPath: `/old/(?<version>\d+)/agent\.zip`, OutgoingURL: ref("https://acme.example/old/{version}.zip")},
+				{ID: "r1", IncomingPath: "/agent/{version}/agent-{platform}.tar.gz", OutgoingURL: new("https://github.com/acme/agent/releases/download/v{version}/agent-{platform}.tar.gz"), FailoverOrigins: []string{"https://mirror.acme.example/agent/{version}/agent-{platform}.tar.gz"}},
+				{ID: "r2", IncomingPath: "/install.sh", OutgoingURL: new("https://acme.example/install.sh"), RedirectStatus: 301},
+				{ID: "r3", Kind: catalog.RegexpRoute, IncomingPath: `/old/(?<version>\d+)/agent\.zip`, OutgoingURL: new("https://acme.example/old/{version}.zip")},
 				{ID: "r4", IncomingPath: "/ping"},
 				{ID: "r5", Kind: catalog.CheckRoute, IncomingPath: "/check"},
 			},
@@ -165,7 +163,7 @@ func samplePackages() []*catalog.Package {
 		{
 			ID: "p-site", Owner: "orbit", Type: catalog.File, Name: "site", Listed: true,
 			Domains: []catalog.PackageDomain{{ID: "d-get", Name: "get.orbit.example"}},
-			Routes:  []catalog.Route{{ID: "r6", Kind: catalog.CatchAllRoute, IncomingPath: "/*", OutgoingURL: ref("https://orbit.example/*"), Domain: "get.orbit.example"}},
+			Routes:  []catalog.Route{{ID: "r6", Kind: catalog.CatchAllRoute, IncomingPath: "/*", OutgoingURL: new("https://orbit.example/*"), Domain: "get.orbit.example"}},
 		},
 		{
 			ID: "p-worker", Owner: "orbit", Type: catalog.Docker, Name: "worker",

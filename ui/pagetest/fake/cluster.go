@@ -94,7 +94,7 @@ func (o *Operations) nodes(ctx context.Context) (c problems.Cluster) {
 	}
 	for _, m := range state.Members {
 		c.Nodes = append(c.Nodes, problems.Node{
-			Member: m.Member, Gateway: m.Probe.Err, GatewaySince: m.Probe.Since, Observed: problems.Observed{Faults: o.Faults[m.Name]}, Origins: o.Origins[m.Name],
+			Member: m.Member, Gateway: m.Probe.Err, GatewaySince: m.Probe.Since, Faults: o.Faults[m.Name], Origins: o.Origins[m.Name],
 		})
 	}
 	return c
@@ -148,36 +148,37 @@ func SampleCluster() operate.Cluster {
 	return operate.Cluster{
 		Leader: "gw-fra-1", Term: 14, CatalogVersion: 182_441,
 		Members: []operate.Member{
-			{Probe: up, Recording: recording(48_204_113, 0, 4_812_000_000, readers), Member: member.Member{
+			{
+				Probe: up, Recording: recording(48_204_113, 0, 4_812_000_000, readers),
 				ID: "n1", Name: "gw-fra-1", Region: "eu-central", Role: "leader", State: "alive", Since: new(Now.AddDate(0, 0, -12)), ObservedBy: "gw-fra-1",
 				Version: "0.1.0", Analytics: true, Self: true, CatalogVersion: 182_441, Gateway: "192.0.2.10:80", Cluster: "192.0.2.10:7947",
 				Report: &member.Report{
 					Started: Now.AddDate(0, 0, -12), CertificateExpires: Now.AddDate(0, 0, 61), Vitals: member.Vitals{Ready: true, DiskFree: 412e9, DiskTotal: 512e9},
 				},
-			}},
-			{Probe: up, Recording: recording(9_112_870, 0, 1_200_000_000, readers), Member: member.Member{
+			},
+			{
+				Probe: up, Recording: recording(9_112_870, 0, 1_200_000_000, readers),
 				ID: "n2", Name: "gw-iad-1", Region: "us-east", Role: "voter", State: "draining", Since: new(Now.Add(-time.Hour)), ObservedBy: "gw-fra-1",
 				Version: "0.1.0", Analytics: true, CatalogVersion: 182_441, RoundTrip: 88,
 				Report: &member.Report{
 					Time: Now, Started: Now.Add(-30 * time.Hour), ClockOffset: -1.3, CertificateExpires: Now.AddDate(0, 0, 89),
 					Vitals: member.Vitals{Ready: true, DiskFree: 91e9, DiskTotal: 512e9, Unshipped: 3, OldestUnshipped: Now.Add(-600 * time.Millisecond)},
 				},
-			}},
+			},
 			{
 				Probe:     operate.Probe{Checked: Now, Since: Now.Add(-4 * time.Minute), Err: errors.New("the gateway answered 503 Service Unavailable")},
 				Recording: recording(3_300_410, 12, 612_000_000, readers[:1]),
-				Member: member.Member{
-					ID: "n3", Name: "gw-sin-1", Region: "ap-southeast", Role: "replica", State: "alive", Since: new(Now.Add(-5 * time.Hour)), ObservedBy: "gw-iad-1",
-					Version: "0.0.9", CatalogVersion: 182_437, CatalogLag: 4, RoundTrip: 182,
-					Report: &member.Report{
-						Time: Now, Started: Now.Add(-5 * time.Hour), ClockOffset: 2300, CertificateExpires: Now.AddDate(0, 0, 6),
-						Vitals: member.Vitals{DiskFree: 12e9, DiskTotal: 256e9, Unshipped: 4_210, OldestUnshipped: Now.Add(-12 * time.Second)},
-					},
+				ID:        "n3", Name: "gw-sin-1", Region: "ap-southeast", Role: "replica", State: "alive", Since: new(Now.Add(-5 * time.Hour)), ObservedBy: "gw-iad-1",
+				Version: "0.0.9", CatalogVersion: 182_437, CatalogLag: 4, RoundTrip: 182,
+				Report: &member.Report{
+					Time: Now, Started: Now.Add(-5 * time.Hour), ClockOffset: 2300, CertificateExpires: Now.AddDate(0, 0, 6),
+					Vitals: member.Vitals{DiskFree: 12e9, DiskTotal: 256e9, Unshipped: 4_210, OldestUnshipped: Now.Add(-12 * time.Second)},
 				},
 			},
-			{Probe: operate.Probe{Checked: Now, Since: Now.Add(-3 * time.Minute), Err: errors.New("the node is away")}, Member: member.Member{
-				ID: "n4", Name: "gw-fra-2", Region: "eu-central", Role: "voter", State: "dead", Since: new(Now.Add(-3 * time.Minute)), ObservedBy: "gw-iad-1", Version: "0.1.0", CatalogVersion: 182_440,
-			}},
+			{
+				Probe: operate.Probe{Checked: Now, Since: Now.Add(-3 * time.Minute), Err: errors.New("the node is away")},
+				ID:    "n4", Name: "gw-fra-2", Region: "eu-central", Role: "voter", State: "dead", Since: new(Now.Add(-3 * time.Minute)), ObservedBy: "gw-iad-1", Version: "0.1.0", CatalogVersion: 182_440,
+			},
 		},
 		Unmatched: []unmatched.Row{
 			{Host: "get.acme.org", Path: "/install.sh", Count: 4_120, Last: Now.Add(-time.Second)},

@@ -51,8 +51,8 @@ func (w *World) finder() *withdraw.Finder {
 // and 4.1.9 is vulnerable.
 func Released(w *World) {
 	list := &releases.List{Marked: "v4.2.1", AdvisoriesRead: true, Advisories: []releases.Advisory{
-		{Advisory: catalog.Advisory{ID: "GHSA-1", Affected: ">= 4.1.9, < 4.2.0", Summary: "A crafted file can run code", URL: "https://acme.example/security/1"}},
-		{Advisory: catalog.Advisory{ID: "GHSA-2", Affected: "<= 3"}},
+		{ID: "GHSA-1", Affected: ">= 4.1.9, < 4.2.0", Summary: "A crafted file can run code", URL: "https://acme.example/security/1"},
+		{ID: "GHSA-2", Affected: "<= 3"},
 	}}
 	for i, version := range []string{"4.3.0-rc.1", "4.2.1", "4.2.0", "4.1.9", "3.8.0"} {
 		r := releases.Release{Tag: "v" + version, Published: Now.AddDate(0, -i, -1)}
