@@ -62,10 +62,7 @@ func watchErrors(t *testing.T, ctx context.Context) func() []string {
 			if ev.Type != "error" {
 				return
 			}
-			message := strings.Trim(string(ev.Args[0].Value), `"`)
-			if !browser.IsCanceledRequest(message) {
-				report("console: " + message)
-			}
+			report("console: " + strings.Trim(string(ev.Args[0].Value), `"`))
 		case *log.EventEntryAdded:
 			if ev.Entry.Level == "error" {
 				report("log: " + ev.Entry.Text + " " + ev.Entry.URL)

@@ -145,7 +145,7 @@ func (s *handler) packages(w http.ResponseWriter, r *http.Request, user *catalog
 
 func (s *handler) boardPanel(w http.ResponseWriter, r *http.Request, st state) error {
 	l := readListing(r.URL.Query())
-	if r.Header.Get("HX-Trigger") == "package-search" { // so that the browser's Back button returns to the results
+	if r.Header.Get("HX-Source") == "input#package-search" { // so that the browser's Back button returns to the results
 		w.Header().Set("HX-Replace-Url", s.Prefix+st.listed(l).href())
 	}
 	return s.servePanel(w, r, st.viewer(), "board", func(ctx context.Context) panel { return s.board(ctx, st, l) })

@@ -99,7 +99,7 @@ func (f safeguardForm) render(w http.ResponseWriter, r *http.Request, user *cata
 
 	status := page.StatusOf(no)
 	if isInPlace(r) {
-		status = http.StatusOK // htmx doesn't display error responses
+		status = http.StatusOK // app.js doesn't display error responses
 	}
 	return f.Render(w, r, status, "safeguard.gohtml", data)
 }

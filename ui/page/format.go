@@ -64,8 +64,7 @@ var quoted = regexp.MustCompile("`([^`]+)`")
 func clock(t time.Time) string { return t.UTC().Format("15:04:05") }
 func stamp(t time.Time) string { return t.UTC().Format("2 Jan 2006, 15:04:05.000 UTC") }
 
-// jsonText returns JSON for an attribute. htmx removes script elements from the HTML that it
-// loads, so data can't be in one.
+// jsonText returns JSON for an attribute.
 func jsonText(v any) (string, error) {
 	b, err := json.Marshal(v)
 	return string(b), err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"strings"
 	"sync"
 	"testing"
 
@@ -32,6 +31,7 @@ const watch = `{
 	addEventListener("securitypolicyviolation", (e) => problems.push("the policy blocked " + e.violatedDirective + " " + e.blockedURI));
 	addEventListener("error", (e) => problems.push(e.message ?? "can't load " + e.target.outerHTML), true);
 	addEventListener("unhandledrejection", (e) => problems.push(String(e.reason)));
+	addEventListener("htmx:response:error", ({ detail: { ctx } }) => ctx.hx.redirect || problems.push("status " + ctx.response.status + " from " + ctx.request.action));
 	console.error = console.warn = (...values) => problems.push("console: " + values.join(" "));
 	const later = setTimeout, held = [];
 	window.setTimeout = (f, ms, ...more) => (ms >= 3000 ? -held.push(f) : later(f, ms, ...more));
@@ -98,9 +98,7 @@ func (b *tab) leave() {
 		return
 	}
 	for _, problem := range eval[[]string](b, `problems`) {
-		if !browser.IsCanceledRequest(strings.TrimPrefix(problem, "console: ")) {
-			b.t.Errorf("the browser reported an error: %s", problem)
-		}
+		b.t.Errorf("the browser reported an error: %s", problem)
 	}
 	b.do(chromedp.Navigate("about:blank"))
 }

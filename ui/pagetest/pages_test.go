@@ -463,8 +463,8 @@ func checkFrame(t *testing.T, d *doc) {
 	assert.Regexp(t, ` · Tallygate$`, d.text("title"), "title")
 
 	config := attr(d.all("meta")[3], "content")
-	assert.Contains(t, config, `"allowEval":false`, "htmx configuration")
-	assert.Contains(t, config, `"includeIndicatorStyles":false`, "htmx configuration")
+	assert.Contains(t, config, `"mode":"same-origin"`, "htmx configuration")
+	assert.Contains(t, config, `"includeIndicatorCSS":false`, "htmx configuration")
 }
 
 func TestContentSecurityPolicyIsStrict(t *testing.T) {

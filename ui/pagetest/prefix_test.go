@@ -46,7 +46,7 @@ func TestAllPathsHaveThePrefix(t *testing.T) {
 	}
 	panel := s.visitor().get(prefix+"/panel/cards", "HX-Request", "true", "HX-Current-URL", at.String()+"events")
 	equal(t, "redirect of a panel, to which the node adds the prefix", panel.Header.Get("HX-Redirect"), "/sign-in?next=%2Fevents")
-	equal(t, "address after a search", s.get(prefix+"/panel/packages?q=x", "HX-Trigger", "package-search").Header.Get("HX-Replace-Url"), prefix+"/?q=x")
+	equal(t, "address after a search", s.get(prefix+"/panel/packages?q=x", "HX-Source", "input#package-search").Header.Get("HX-Replace-Url"), prefix+"/?q=x")
 	for _, key := range []string{"href", "src", "action", "hx-get", "hx-post", "data-live", "data-poll", "data-sql", "data-zoom"} {
 		if paths[key] == 0 {
 			t.Errorf("no attribute %s contains a path", key)

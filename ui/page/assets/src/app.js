@@ -21,17 +21,30 @@ document.querySelector("[data-echo]")?.addEventListener("input", ({ target }) =>
 // A session may end while a page stays open: then a panel's answer is a redirect
 // to the sign-in page, which the whole window follows (HX-Redirect). Any other
 // failure leaves the panel as it is and marks it as old.
-document.addEventListener("htmx:responseError", (event) => {
-  event.detail.elt.classList.add("stale");
+document.addEventListener("htmx:response:error", ({ detail: { ctx } }) => {
+  if (!ctx.hx.redirect) ctx.sourceElement.classList.add("stale");
 });
-document.addEventListener("htmx:sendError", (event) => {
-  event.detail.elt.classList.add("stale");
+document.addEventListener("htmx:error", ({ detail: { ctx } }) => ctx?.sourceElement.classList.add("stale"));
+// With the setting noSwap, an error would still change the address and the parts that are swapped out of band.
+document.addEventListener("htmx:before:swap", (event) => {
+  if (event.detail.ctx.response?.status >= 400) event.preventDefault();
 });
 // A form outlives its response, unlike a panel.
 document.addEventListener("submit", (event) => event.target.classList.remove("stale"));
 
+// htmx sends a queued request even if its element has left the page.
+document.addEventListener("htmx:before:request", (event) => {
+  if (!event.detail.ctx.sourceElement.isConnected) event.preventDefault();
+});
+
+// htmx cancels a click with a modifier key, but sends no request for it. The browser opens the link instead.
+document.addEventListener("click", (event) => {
+  const isModified = event.ctrlKey || event.metaKey || event.shiftKey;
+  if (isModified && event.target.closest("a[hx-get]")) event.stopPropagation();
+}, { capture: true });
+
 // A tab replaces the list in its panel, and so the file that the Export menu offers for that panel.
-document.addEventListener("htmx:load", () => {
+document.addEventListener("htmx:after:process", () => {
   for (const button of document.querySelectorAll("[data-file-of]")) {
     const panel = document.getElementById(button.dataset.fileOf);
     if (!panel?.dataset.file) continue;
@@ -55,9 +68,10 @@ document.addEventListener("submit", (event) => {
 document.addEventListener("submit", (event) => event.target.matches("[data-download]") && document.getElementById("refused")?.remove());
 
 // Polling would close the details of a failure while somebody reads them.
-document.addEventListener("htmx:beforeSwap", ({ detail }) => {
-  const isRead = detail.target.matches("[hx-trigger^=every][hx-select]:has(.failure-details[open])");
-  if (isRead && detail.serverResponse.includes("failure-details")) detail.shouldSwap = false;
+document.addEventListener("htmx:before:swap", (event) => {
+  const { target, text } = event.detail.ctx;
+  const isRead = target.matches("[hx-trigger^=every][hx-select]:has(.failure-details[open])");
+  if (isRead && text.includes("failure-details")) event.preventDefault();
 });
 
 // New figures are fetched when events have arrived. What somebody has the focus in,

@@ -124,10 +124,9 @@ function draw(host) {
   document.addEventListener("tallygate:theme", repaint);
 }
 
-function drawAll(root) {
-  for (const host of root.querySelectorAll("[data-chart]:not(.drawn)")) draw(host);
+function drawAll() {
+  for (const host of document.querySelectorAll("[data-chart]:not(.drawn)")) draw(host);
 }
 
-drawAll(document);
-document.addEventListener("tallygate:result", () => drawAll(document));
-document.addEventListener("htmx:load", (event) => drawAll(event.detail.elt.parentElement ?? document));
+drawAll();
+document.addEventListener("htmx:after:settle", drawAll);

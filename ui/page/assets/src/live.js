@@ -74,8 +74,8 @@ function connect() {
 }
 
 // The list comes with the page, later, or again with other filters.
-document.addEventListener("htmx:load", (event) => {
-  if (list?.isConnected && !event.detail.elt.contains(list)) return;
+document.addEventListener("htmx:after:process", (event) => {
+  if (list?.isConnected && !event.target.contains(list)) return;
   source?.close();
   list = document.querySelector("tbody[data-live]");
   if (!list) return;

@@ -20,7 +20,7 @@ if (form) {
   });
   addEventListener("pageshow", count); // the browser may have restored the selection
   count();
-  question.addEventListener("htmx:afterSwap", () => question.showModal());
+  question.addEventListener("htmx:after:settle", () => question.showModal());
   question.addEventListener("click", (event) => {
     if (!event.target.closest("[data-close]")) return;
     event.preventDefault();

@@ -1,7 +1,7 @@
-// A part of a page that renews itself. Only what differs is touched (idiomorph), so
+// A part of a page that renews itself. Only what differs is touched, so
 // that a selection, the focus and a scrolled table stay as they are. It can be
 // stopped (WCAG 2.2, 2.2.2), and waits while nobody looks.
-import { Idiomorph } from "idiomorph";
+const { htmx } = window; // from app.js: an import would bundle and start a second copy
 
 const every = 3_000;
 const control = document.querySelector("[data-poll]");
@@ -28,10 +28,7 @@ async function renew() {
     if (!answer.ok) throw new Error(answer.statusText);
     const text = await answer.text();
     if (paused) return;
-    Idiomorph.morph(document.getElementById("polled"), text, {
-      morphStyle: "outerHTML",
-      callbacks: { beforeAttributeUpdated: (name) => name !== "open" }, // what the reader has unfolded stays open
-    });
+    await htmx.swap({ target: document.getElementById("polled"), text: text.trim(), swap: "outerMorph" });
     answered = Date.now();
     lost = 0;
   } catch {

@@ -1,6 +1,6 @@
 // The SQL console: line numbers, running and cancelling in place, the history, the query in
 // the URL. The form works without it.
-import { Idiomorph } from "idiomorph";
+const { htmx } = window; // from app.js: an import would bundle and start a second copy
 
 const form = document.querySelector("form[data-sql]");
 const text = document.getElementById("query");
@@ -101,8 +101,7 @@ function link(query) {
 
 function show(html) {
   result.querySelector("[data-chart]")?.remove(); // a drawn chart can't be morphed
-  Idiomorph.morph(result, html, { morphStyle: "innerHTML" });
-  document.dispatchEvent(new Event("tallygate:result"));
+  return htmx.swap({ target: result, text: html, swap: "innerMorph" });
 }
 
 async function ask() {
@@ -122,7 +121,7 @@ async function ask() {
     });
     if (answer.type === "opaqueredirect") return location.reload(); // the sign-in leads back to this URL
     const html = await answer.text();
-    if (answer.ok || answer.status === 422) show(html);
+    if (answer.ok || answer.status === 422) await show(html);
     else say(html);
     mark();
   } catch (err) {

@@ -1,7 +1,6 @@
 // A link or form on a page with statistics that leads to the same page, with another period or
 // filter, updates the page in place. The scroll position, the focus and open tables stay.
 import htmx from "htmx.org";
-import { Idiomorph } from "idiomorph";
 
 const main = document.getElementById("main");
 let request;
@@ -15,14 +14,16 @@ document.body.append(status);
 
 // The address gets the time zone and the owner that the server chose for this reader. Back and a
 // copied link then show the same figures.
-document.addEventListener("htmx:load", () => {
+function completeAddress() {
   const given = new URLSearchParams(location.search);
   const implied = new URLSearchParams(main.querySelector("[data-implied]")?.dataset.implied);
   const missing = new URLSearchParams([...implied].filter(([key]) => !given.has(key))).toString();
   if (!missing) return;
   history.replaceState(history.state, "", `${location.search || "?"}${location.search && "&"}${missing}${location.hash}`);
   shown = location.pathname + location.search;
-});
+}
+completeAddress();
+document.addEventListener("htmx:after:settle", completeAddress);
 
 const updatable = (url) =>
   url.origin === location.origin && url.pathname === location.pathname && !url.hash && main.querySelector(".toolbar");
@@ -45,9 +46,18 @@ document.addEventListener("submit", (event) => {
   update(url, form);
 });
 
+// Back and Forward are handled here, also for the addresses that htmx sets. htmx would replace
+// the whole body, and the way it intercepts the navigation would reset the focus.
+document.addEventListener("htmx:after:history:update", () => (shown = location.pathname + location.search));
+document.addEventListener("htmx:before:history:restore", (event) => event.preventDefault());
+window.navigation?.addEventListener("navigate", (event) => {
+  if (event.navigationType === "traverse" && event.canIntercept && !event.hashChange) event.intercept({ focusReset: "manual" });
+});
 addEventListener("popstate", () => {
   if (main.querySelector("[data-sql]")) return; // sql.js changes the URL itself, and an update would discard the result
-  if (shown !== location.pathname + location.search) update(location, main, true);
+  if (shown === location.pathname + location.search) return;
+  if (main.querySelector(".toolbar")) update(location, main, true);
+  else location.reload();
 });
 
 async function update(url, cause, back) {
@@ -72,6 +82,15 @@ async function update(url, cause, back) {
   replace(new DOMParser().parseFromString(text, "text/html"), cause);
 }
 
+// morph makes target equal to source. htmx keeps what the user has opened (morphIgnore), typed or
+// selected, but menus and fields must show the state of the new page.
+function morph(target, source) {
+  htmx.swap({ target, text: source.outerHTML, swap: "outerMorph" }); // changes the page before it returns
+  for (const menu of target.querySelectorAll("details[data-menu]")) menu.open = false;
+  for (const form of target.querySelectorAll("form")) form.reset();
+  for (const box of target.querySelectorAll("[type=checkbox]")) box.checked = box.defaultChecked; // some have no form
+}
+
 function replace(page, cause) {
   // What the user clicked stays where it is, although panels above it change their height.
   const place = cause.closest("section[id], .toolbar") ?? main;
@@ -79,8 +98,7 @@ function replace(page, cause) {
   const focused = document.activeElement;
   const menu = cause.closest("details[data-menu]");
 
-  // Queued requests belong to main. Aborting one starts the next.
-  for (const panel of main.querySelectorAll("[hx-get]")) htmx.trigger(panel.matches("[hx-sync*=queue]") ? main : panel, "htmx:abort");
+  for (const panel of main.querySelectorAll("[hx-get]")) htmx.trigger(panel, "htmx:abort");
   // A panel reports only once that it is seen, or that its menu is opened. Its copy does so again.
   for (const panel of main.querySelectorAll("[hx-get][hx-trigger*=once]")) panel.replaceWith(panel.cloneNode(true));
   // An interactive chart can't be changed by its elements: chart.js draws a new one. Until then,
@@ -102,15 +120,12 @@ function replace(page, cause) {
   }
 
   document.title = page.title;
-  const callbacks = { beforeAttributeUpdated: (name, element) => name !== "open" || element.matches("[data-menu]") };
-  for (const part of [".where", ".nav", "#kept", "#main"]) {
+  // main is first, because completeAddress reads it after each part.
+  for (const part of ["#main", ".where", ".nav", "#kept"]) {
     const old = document.querySelector(part);
-    if (old) Idiomorph.morph(old, page.querySelector(part), { callbacks });
+    if (old) morph(old, page.querySelector(part));
   }
-  htmx.process(main);
-  htmx.trigger(main, "htmx:load");
   for (const id of late) htmx.trigger(document.getElementById(id), "refresh");
-  for (const script of main.querySelectorAll("script[src]")) import(script.src); // runs once
 
   if (menu?.isConnected) menu.querySelector("summary").focus({ preventScroll: true });
   else if (document.activeElement !== focused) {

@@ -20,4 +20,4 @@ function offer(button) {
   };
 }
 
-document.addEventListener("htmx:load", (event) => event.detail.elt.querySelectorAll("[data-own-zone]").forEach(offer));
+document.addEventListener("htmx:after:process", (event) => event.target.querySelectorAll("[data-own-zone]").forEach(offer));
