@@ -156,3 +156,23 @@ func TestTheFormOfAPackageHasAPreview(t *testing.T) {
 	b.run(`window.same = true; document.getElementById("add-route").click()`)
 	b.until(`window.same && document.activeElement.id === "route-path-1" && document.getElementById("name").value === "comet"`)
 }
+
+func TestTryAgainReplacesOnlyItsPanel(t *testing.T) {
+	s := open(t, failing(errDisk))
+	for path, panel := range map[string]string{
+		"/?view=chart":               "#series",
+		"/events":                    "#events",
+		"/companies":                 "#companies",
+		"/exclusions/new?client=pip": "#preview",
+	} {
+		t.Run(path, func(t *testing.T) {
+			button := `document.querySelector("` + panel + ` .state button")`
+			b := show(t, s, path, fake.Member)
+			b.until(button)
+
+			b.run(`window.clicked = ` + button + `; clicked.click()`)
+			b.until(`!clicked.isConnected && ` + button)
+			equal(t, "main elements", eval[int](b, `document.querySelectorAll("main").length`), 1)
+		})
+	}
+}
