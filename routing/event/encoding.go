@@ -406,7 +406,7 @@ func AppendPacked(dst, batch []byte) []byte {
 	}
 	at := len(dst) + 1
 	dst = slices.Grow(append(dst, packedVersion), s2.MaxEncodedLen(len(batch)))
-	return dst[:at+len(s2.Encode(dst[at:cap(dst)], batch))]
+	return dst[:at+len(s2.Encode(dst[at:cap(dst)], batch))] //nolint:staticcheck // spools and the previous release have S2, not its successor
 }
 
 // AppendUnpacked reverses [AppendPacked]: it appends the uncompressed batch to dst, ready for [DecodeBatch]. It returns

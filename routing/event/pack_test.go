@@ -34,7 +34,7 @@ func TestPackBatch(t *testing.T) {
 func TestInvalidPackedBatches(t *testing.T) {
 	batch := AppendBatch(nil, []*Event{full(t), full(t), full(t)})
 	packed := AppendPacked(nil, batch)
-	huge := append([]byte{packedVersion}, s2.Encode(nil, make([]byte, MaxBatchBytes+1))...)
+	huge := append([]byte{packedVersion}, s2.Encode(nil, make([]byte, MaxBatchBytes+1))...) //nolint:staticcheck // as in encoding.go
 	for name, b := range map[string][]byte{"only a version": {packedVersion}, "cut": packed[:len(packed)-1], "larger than MaxBatchBytes": huge} {
 		if got, err := AppendUnpacked(nil, b); !errors.Is(err, ErrEncoding) {
 			t.Errorf("%s: got %d bytes, %v; want ErrEncoding", name, len(got), err)
