@@ -171,6 +171,7 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 
 			SealedMonths: n.problems.SealedMonths,
 			Outages:      n.outages.All,
+			Budget:       n.pageBudget,
 		},
 		Manage: manage.Options{
 			Editor:    editor,

@@ -107,7 +107,8 @@ func startNodeWithLists(t *testing.T) *testNode {
 		}
 	})
 
-	n := startTestNode(t, behindProxy, func(c *config.Config) { c.OriginCA = authority })
+	settings := testSettings(t, behindProxy, func(c *config.Config) { c.OriginCA = authority })
+	n := startWith(t, settings, func(n *Node) { n.pageBudget = testwait.Timeout }) // so that pages are whole on a slow machine too
 	n.apply(`
 owner: acme
 organizations: [{name: acme}, {name: orbit}]

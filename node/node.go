@@ -38,6 +38,8 @@ type process struct {
 	registry *prometheus.Registry
 	hook     func(point string) // see WithHook; may be nil
 
+	pageBudget time.Duration // how long a page waits for its panels; only tests set it
+
 	kept *fdstore.Store // listeners that stay open across restarts
 
 	linkLevel slog.Level // of the log line with the first sign-in link
