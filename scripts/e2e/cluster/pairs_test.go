@@ -324,15 +324,31 @@ func (c *chaos) recoverVoters(m *member) error {
 	}
 	switch {
 	case len(kept) == 0:
-		c.restore(c.other(m))
+		c.restoreOn(c.other(m), "--no-require-statistics") // it may not have copied all events yet
 		c.history.forget(c.history.start) // changes that only voters had are gone
 		c.leaderless = false
+	case len(kept) == 1 && len(lost) == 1:
+		// A growing cluster has two voters for a moment. The command asks to stop the node that was to become the third.
+		err = c.recoverOn(kept[0], lost, c.running())
 	case len(kept) == 1 && len(lost) > 1:
-		kept[0].Stop()
-		kept[0].Run("recover", "--lost", strings.Join(lost, ","))
-		err = c.start(kept[0])
+		err = c.recoverOn(kept[0], lost, kept)
 	}
 	return errors.Join(err, c.start(m))
+}
+
+// recoverOn recovers the cluster on m while some nodes are stopped, which include m.
+func (c *chaos) recoverOn(m *member, lost []string, stopped []*member) error {
+	for _, other := range stopped {
+		other.Stop()
+	}
+	m.Run("recover", "--lost", strings.Join(lost, ","))
+
+	c.joins[m] = false // it has the key, and no node may be up to give it another copy
+	err := c.start(m)
+	for _, other := range stopped {
+		err = errors.Join(err, c.start(other))
+	}
+	return err
 }
 
 // command runs an operator's command on a node in the background. The cluster may refuse it.
@@ -447,15 +463,21 @@ func (c *chaos) copyNewKey(m *member) error {
 	return c.start(m)
 }
 
-// restore replaces the cluster by one from a backup. It begins on m, which keeps its events.
+// restore is like [chaos.restoreOn], but takes another node if m is new or leaves: an operator restores where the events are.
 func (c *chaos) restore(m *member) {
 	c.t.Helper()
 	if c.joins[m] || c.away[m] {
-		m = c.other(m) // an operator restores where the events are
+		m = c.other(m)
 	}
+	c.restoreOn(m)
+}
+
+// restoreOn replaces the cluster by one from a backup of m, which keeps its events.
+func (c *chaos) restoreOn(m *member, backupFlags ...string) {
+	c.t.Helper()
 	backup := filepath.Join(c.t.TempDir(), "catalog.backup")
 	begun := time.Now()
-	m.Run("backup", backup)
+	m.Run(append([]string{"backup", backup}, backupFlags...)...)
 	var others []*member
 	for _, other := range c.nodes {
 		if other == m {
