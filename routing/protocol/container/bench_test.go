@@ -47,7 +47,7 @@ func benchmark(b *testing.B, path string, registry roundTrip) {
 
 func BenchmarkRedirect(b *testing.B) {
 	benchmark(b, "/v2/acme/app/manifests/1.0", func(r *http.Request) (*http.Response, error) {
-		return reply(r, 200, ""), nil
+		return reply(r, 200, "", "Content-Type", "application/vnd.oci.image.manifest.v1+json"), nil
 	})
 }
 
