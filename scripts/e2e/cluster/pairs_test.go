@@ -494,6 +494,7 @@ func (c *chaos) restoreOn(m *member, backupFlags ...string) {
 	m.Run("restore", backup, "--replace")
 	clear(c.departures)     // they were from the old cluster
 	c.history.forget(begun) // the backup may lack these changes
+	c.joins[m] = false      // as in recoverOn
 	require.NoError(c.t, c.start(m))
 	for _, other := range others {
 		c.replaceDisk(other)
