@@ -325,7 +325,7 @@ func (c *chaos) recoverVoters(m *member) error {
 	switch {
 	case len(kept) == 0:
 		c.restoreOn(c.other(m), "--no-require-statistics") // it may not have copied all events yet
-		c.history.forget(c.history.start) // changes that only voters had are gone
+		c.history.forget(c.history.start)                  // changes that only voters had are gone
 		c.leaderless = false
 	case len(kept) == 1 && len(lost) == 1:
 		// A growing cluster has two voters for a moment. The command asks to stop the node that was to become the third.
