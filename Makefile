@@ -307,7 +307,7 @@ CONCURRENT = $(sort $(dir $(shell grep -lE '^\s+go [a-zA-Z]|\.Go\b' $(filter-out
 # These take long to try many inputs, one after the other, on code that other tests also run. `make race` has them.
 SWEEPS := TestPagesHideOtherOrganizations/sweep TestNoLinkIsLocalOnceTheAddressIsSet TestAFilterMeansTheSameAtEveryEntrance \
 	TestChangesOfAPackageAtEveryEntrance FuzzExclusionsInSQLAgreeWithTheJudge TestDamagedLogCostsOnlyWhatTheSpoolRepeats \
-	TestMergeKeepsTheFullerVersionOfAnExpiredDay TestEachPageOfTagsHasADeadline
+	TestMergeKeepsTheFullerVersionOfAnExpiredDay
 
 .PHONY: race-quick
 race-quick: test-modules ## The quick tests of the packages with goroutines of their own, under the race detector

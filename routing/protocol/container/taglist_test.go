@@ -171,7 +171,10 @@ type dripping struct{ request *http.Request }
 
 func (d dripping) Read(p []byte) (int, error) {
 	time.Sleep(time.Second)
-	return copy(p, " "), d.request.Context().Err()
+	if err := d.request.Context().Err(); err != nil {
+		return 0, err
+	}
+	return copy(p, " "), nil
 }
 
 func TestEachPageOfTagsHasADeadline(t *testing.T) {
