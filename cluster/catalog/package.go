@@ -48,6 +48,9 @@ type Package struct {
 	// FirstMatch tries the package's routes in their order, instead of the most specific one first. Since format 8.
 	FirstMatch bool `json:"first_match,omitempty"`
 
+	// LatestOfHost makes "latest" follow the host's latest release even to a lower version. File packages; since format 7.
+	LatestOfHost bool `json:"latest_of_host,omitempty"`
+
 	// Listed shows a file package on the front page, which publishes its paths. An installer does that too. Since format 13.
 	Listed bool `json:"listed,omitempty"`
 
@@ -65,9 +68,6 @@ type Package struct {
 	Advisories []Advisory      `json:"advisories,omitempty"`
 	Withdrawn  []Withdrawal    `json:"withdrawn,omitempty"`
 	Confirmed  []ConfirmedFile `json:"confirmed,omitempty"`
-
-	// LatestOfHost makes "latest" follow the host's latest release even to a lower version. File packages; since format 7.
-	LatestOfHost bool `json:"latest_of_host,omitempty"`
 
 	Telemetry *Telemetry `json:"telemetry,omitempty"` // event packages and update checks; since format 7
 

@@ -138,7 +138,8 @@ func (tx *transaction) run(ops []Op) {
 func (op *Op) object() (obj object, ok bool) {
 	set := 0
 	fields := reflect.ValueOf(op).Elem()
-	for _, field := range fields.Fields() {
+	for i := range fields.NumField() { // Fields would also build a description of each field
+		field := fields.Field(i)
 		isOption := field.Kind() == reflect.Bool || field.Type() == reflect.TypeFor[*uint64]()
 		if isOption || field.IsNil() {
 			continue
