@@ -56,6 +56,7 @@ var (
 	// viaPython matches the ways to start pip and pipx: pip3, python3.12 -m pip.
 	viaPython = regexp.MustCompile(`^(?:py(?:thon)?[0-9.]* -m )?(pipx?)[0-9.]* `)
 
+	addsTap   = regexp.MustCompile(`^brew tap\s`)
 	localFile = regexp.MustCompile(`\.(?:whl|tgz|tar\.gz|zip|rb)$`)
 )
 
@@ -63,6 +64,10 @@ var (
 // is no such command. The error says why a command names no source.
 func sourceOfCommand(text string) (service, name string, err error) {
 	line := withoutPrompt(strings.Trim(text, "` "))
+	if addsTap.MatchString(line) {
+		return "", "", errOtherTap
+	}
+
 	command, err := commandWords(viaPython.ReplaceAllString(strings.TrimPrefix(line, "sudo "), "$1 "))
 	if err != nil {
 		return "", "", nil //nolint:nilerr // It may still be an address.

@@ -41,7 +41,7 @@ func TestCommandsThatInstallFromElsewhereAreRefused(t *testing.T) {
 		"npm i rocket skates":                           "exactly one",
 		"npm i -g":                                      "exactly one",
 		"brew install acme/tap/rocket":                  "other taps",
-		"brew tap acme/tap && brew install rocket":      "names no source",
+		"brew tap acme/tap && brew install rocket":      "other taps",
 		"docker pull ghcr.io/acme/rocket":               "only registry",
 	} {
 		_, err := Source(text)

@@ -12,6 +12,8 @@ import (
 // ErrSource is wrapped by the errors of [Source].
 var ErrSource = errors.New("names no source of public counts")
 
+var errOtherTap = errors.New("Homebrew counts only its own formulae and casks, not those of other taps") //nolint:staticcheck // It begins with a name.
+
 const sourceForms = "use github.com/OWNER/REPOSITORY, docker.io/NAME, pypi:NAME, npm:NAME, homebrew:NAME, homebrew-cask:NAME, crates:NAME, the address of its page there, or the command that installs it"
 
 // services maps the service names that people write to the names that [Source] returns.
@@ -79,7 +81,7 @@ func Source(text string) (string, error) {
 	name = canonicalName(service, name)
 	isOfOtherTap := strings.HasPrefix(service, "homebrew") && strings.Count(name, "/") == 2
 	if isOfOtherTap {
-		return refuse(", because Homebrew counts only its own formulae and casks, not those of other taps")
+		return refuse(", because " + errOtherTap.Error())
 	}
 	if !names[service].MatchString(name) {
 		return refuse("")
