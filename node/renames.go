@@ -6,23 +6,31 @@ import (
 	"slices"
 
 	"github.com/tallygate/tallygate/analytics/corrections"
+	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // renamingCatalog is the catalog of the pages, the API and catalog files. When a command renames a company, it updates the
-// segments and links that name the company in the same command.
+// segments, links and exclusions that name the company in the same command.
 type renamingCatalog struct {
 	*cluster.Cluster
-	recorded corrections.RecordedNetworks
+	recorded peers.Reports
 }
 
-// Propose is [cluster.Cluster.Propose] with the operations of [corrections.FollowRenames].
+// Propose is [cluster.Cluster.Propose] with the operations of [corrections.FollowRenames] and [corrections.FollowInExclusions].
 func (c renamingCatalog) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
-	updates, err := corrections.FollowRenames(ctx, c.recorded, c.View(), cmd.Ops)
+	view := c.View()
+	saved, err := corrections.FollowRenames(ctx, c.recorded, view, cmd.Ops)
 	if err != nil {
 		return catalog.Result{}, fmt.Errorf("find the segments and links of renamed companies: %w", err)
 	}
+	exclusions, err := corrections.FollowInExclusions(ctx, c.recorded, view, cmd.Ops)
+	if err != nil {
+		return catalog.Result{}, fmt.Errorf("find the exclusions of renamed companies: %w", err)
+	}
+
+	updates := slices.Concat(saved, exclusions)
 	if len(updates) == 0 {
 		return c.Cluster.Propose(ctx, cmd)
 	}

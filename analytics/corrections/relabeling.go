@@ -1,6 +1,9 @@
 package corrections
 
 import (
+	"cmp"
+	"context"
+	"maps"
 	"slices"
 
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
@@ -16,6 +19,46 @@ type Relabeling struct {
 	Before, After *catalog.Network // nil: no entry
 }
 
+// Relabelings returns a [Relabeling] for each network that ops change, and for each owner that stored events record for it. The
+// owner determines the company of a network that has no catalog entry. If lookups is nil or fails, the list lacks the owners.
+func Relabelings(ctx context.Context, lookups report.Lookups, before, after *catalog.View, ops []catalog.Op) (all []Relabeling, err error) {
+	names := map[string]bool{}
+	for _, op := range networkOps(ops) {
+		ref, _ := op.Target()
+		for _, entry := range []*catalog.Network{before.Network(ref.ID), after.Network(ref.ID)} {
+			if entry != nil {
+				names[entry.Name()] = true
+			}
+		}
+	}
+
+	var changes []Relabeling
+	var asns []uint32
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		change := Relabeling{Before: before.NetworkByName(name), After: after.NetworkByName(name)}
+		change.ASN = cmp.Or(change.Before, change.After).Number
+		changes, asns = append(changes, change), append(asns, change.ASN)
+	}
+	if lookups == nil {
+		return changes, nil
+	}
+
+	owners, err := lookups.NetworkOwners(ctx, asns)
+	for _, change := range changes {
+		if len(owners[change.ASN]) == 0 {
+			all = append(all, change)
+		}
+		for _, change.Owner = range owners[change.ASN] {
+			all = append(all, change)
+		}
+	}
+	return all, err
+}
+
+func networkOps(ops []catalog.Op) []catalog.Op {
+	return slices.DeleteFunc(slices.Clone(ops), func(op catalog.Op) bool { return !changesNetwork(op) })
+}
+
 // LabelFilters returns an exclusion's filters by company and network type. The catalog's network entries affect what these filters
 // match.
 func LabelFilters(x *catalog.Exclusion) []report.Filter {
@@ -24,10 +67,10 @@ func LabelFilters(x *catalog.Exclusion) []report.Filter {
 	})
 }
 
-// Passes reports whether the network's events pass [LabelFilters] before and after the change.
-func (l Relabeling) Passes(filters []report.Filter) (before, after bool) {
+// Passes reports whether the network's events pass [LabelFilters] while it has an entry, which may be nil.
+func (l Relabeling) Passes(filters []report.Filter, entry *catalog.Network) bool {
 	selected := report.Selection{Filters: filters}
-	return selected.Has(l.eventWith(l.Before)), selected.Has(l.eventWith(l.After))
+	return selected.Has(l.eventWith(entry))
 }
 
 func (l Relabeling) eventWith(entry *catalog.Network) *event.Event {

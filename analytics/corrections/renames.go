@@ -101,7 +101,7 @@ type renames struct {
 
 func changedEntries(before, after *catalog.View, ops []catalog.Op) map[string]*catalog.Network {
 	changed := map[string]*catalog.Network{}
-	for _, op := range slices.DeleteFunc(slices.Clone(ops), func(op catalog.Op) bool { return !changesNetwork(op) }) {
+	for _, op := range networkOps(ops) {
 		ref, _ := op.Target()
 		for _, entry := range []*catalog.Network{before.Network(ref.ID), after.Network(ref.ID)} {
 			if entry != nil {

@@ -25,7 +25,7 @@ func (c Change) exclusions(ctx context.Context) List {
 	f := exclusionFinder{caller: c.Caller, lookups: c.Lookups, before: before}
 	f.after = sync.OnceValue(func() *catalog.View { return before.With(ops) })
 
-	networks := map[string]bool{} // by name
+	changesNetworks := false
 	for i := range ops {
 		op := &ops[i]
 		from, to := before.Handover(op)
@@ -37,16 +37,12 @@ func (c Change) exclusions(ctx context.Context) List {
 		case isTransfer && op.Pixel != nil:
 			f.transferredPixel(op.Pixel, from)
 		case ref.Kind == catalog.KindNetwork:
-			for _, view := range []*catalog.View{before, f.after()} {
-				if n, ok := view.Object(ref.Kind, ref.ID).(*catalog.Network); ok {
-					networks[n.Name()] = true
-				}
-			}
+			changesNetworks = true
 		}
 	}
 
-	if len(networks) > 0 {
-		f.relabeled(ctx, slices.Sorted(maps.Keys(networks)))
+	if changesNetworks {
+		f.relabeled(ctx, ops)
 	}
 	return f.found
 }
@@ -129,9 +125,10 @@ func overridesOf(view *catalog.View, owner string) map[string]string {
 	return nil
 }
 
-// relabeled warns about exclusions that start or stop matching events because the catalog's entries for the given networks change.
-func (f *exclusionFinder) relabeled(ctx context.Context, networks []string) {
-	changes := sync.OnceValue(func() []corrections.Relabeling { return f.relabelings(ctx, networks) })
+// relabeled warns about exclusions that start or stop matching events because ops change the catalog's entries for networks.
+func (f *exclusionFinder) relabeled(ctx context.Context, ops []catalog.Op) {
+	changes := sync.OnceValue(func() []corrections.Relabeling { return f.relabelings(ctx, ops) })
+	followed := sync.OnceValue(func() map[string]*catalog.Exclusion { return f.followed(ctx, ops) })
 
 	var stop, begin []*catalog.Exclusion
 	for _, x := range f.after().ExclusionsInForce("") {
@@ -140,9 +137,10 @@ func (f *exclusionFinder) relabeled(ctx context.Context, networks []string) {
 			continue
 		}
 
+		filtersAfter := corrections.LabelFilters(cmp.Or(followed()[x.ID], x))
 		stops, begins := false, false
 		for _, change := range changes() {
-			before, after := change.Passes(filters)
+			before, after := change.Passes(filters, change.Before), change.Passes(filtersAfter, change.After)
 			stops, begins = stops || before && !after, begins || after && !before
 		}
 		if stops {
@@ -157,34 +155,28 @@ func (f *exclusionFinder) relabeled(ctx context.Context, networks []string) {
 	f.warn(RelabeledExclusions, begin, "events of the changed networks stop counting, because they begin to match", "to count them, exclude by network_owner instead")
 }
 
-// relabelings returns a [corrections.Relabeling] for each network and each owner name that stored events record for it. The name
-// matters because it determines the company of a network that has no catalog entry.
-func (f *exclusionFinder) relabelings(ctx context.Context, networks []string) (all []corrections.Relabeling) {
-	var changes []corrections.Relabeling
-	var asns []uint32
-	for _, name := range networks {
-		before, after := f.before.NetworkByName(name), f.after().NetworkByName(name)
-		asn := cmp.Or(before, after).Number
-		changes, asns = append(changes, corrections.Relabeling{ASN: asn, Before: before, After: after}), append(asns, asn)
-	}
-	if f.lookups == nil {
-		return changes
-	}
-
-	owners, err := f.lookups.NetworkOwners(ctx, asns)
+// relabelings is [corrections.Relabelings], and warns if it fails.
+func (f *exclusionFinder) relabelings(ctx context.Context, ops []catalog.Op) []corrections.Relabeling {
+	changes, err := corrections.Relabelings(ctx, f.lookups, f.before, f.after(), ops)
 	if err != nil {
 		const text = "statistics can't be read, so some former companies of these networks are unknown; check the exclusions by company"
 		f.found = append(f.found, Effect{Kind: RelabeledExclusions, Text: text})
 	}
-	for _, change := range changes {
-		if len(owners[change.ASN]) == 0 {
-			all = append(all, change)
-		}
-		for _, change.Owner = range owners[change.ASN] {
-			all = append(all, change)
-		}
+	return changes
+}
+
+// followed returns the exclusions that will gain a company's new name, by ID.
+func (f *exclusionFinder) followed(ctx context.Context, ops []catalog.Op) map[string]*catalog.Exclusion {
+	if f.lookups == nil {
+		return nil
 	}
-	return all
+
+	changed := map[string]*catalog.Exclusion{}
+	updates, _ := corrections.FollowInExclusions(ctx, f.lookups, f.before, ops) // relabelings warns if statistics can't be read
+	for _, op := range updates {
+		changed[op.Exclusion.ID] = op.Exclusion
+	}
+	return changed
 }
 
 // Limits of a warning, which must fit into a header field.
@@ -220,7 +212,7 @@ func (f *exclusionFinder) warn(kind Kind, list []*catalog.Exclusion, beginning, 
 }
 
 func describeExclusion(x *catalog.Exclusion) string {
-	events := cmp.Or(x.Query, x.CIDR, "all events")
+	events := cmp.Or(x.CurrentQuery(), x.CIDR, "all events")
 	if x.Import != "" {
 		events = "import " + x.Import
 	}

@@ -30,6 +30,10 @@ type Exclusion struct {
 
 	QueryFormat int `json:"query_format,omitempty"` // see [QueryFormat]
 
+	// Followed has the new names of the companies in Query, as further filters: "company=Nova". It only grows, because stored
+	// events may keep any of the names. Query stays as its author wrote it, so catalog files still name the exclusion. Since format 13.
+	Followed string `json:"followed,omitempty"`
+
 	PackageID string `json:"package_id,omitempty"`
 
 	// From and To are dates in UTC, or times (RFC 3339). From is inclusive. A date in To is inclusive, and a
@@ -46,6 +50,14 @@ const (
 	variableFilter = "variable:"
 	maxQueryValues = 200
 )
+
+// CurrentQuery returns Query together with Followed.
+func (x *Exclusion) CurrentQuery() string {
+	if x.Followed == "" {
+		return x.Query
+	}
+	return x.Query + "&" + x.Followed
+}
 
 // Period returns the times of the events to exclude, [from, to). Zero means no limit.
 func (x *Exclusion) Period() (from, to time.Time) {
@@ -128,6 +140,7 @@ func (x *Exclusion) check(c *checker, before object) {
 	x.Owner = c.owner(x.Owner)
 	c.text("reason", x.Reason, MaxReasonBytes)
 	x.checkSelection(c)
+	x.checkFollowed(c)
 	x.checkPeriod(c)
 
 	was, _ := before.(*Exclusion)
@@ -222,6 +235,20 @@ func (x *Exclusion) checkQuery(c *checker) {
 		}
 	}
 	c.count("query", values, maxQueryValues, "values", "divide them among several exclusions")
+}
+
+// checkFollowed accepts only further values for the query's filters by company.
+func (x *Exclusion) checkFollowed(c *checker) {
+	if x.Followed == "" || !c.text("followed", x.Followed, MaxLongTextBytes) {
+		return
+	}
+
+	filters, _ := url.ParseQuery(x.Query) // checkQuery reports errors
+	followed, err := url.ParseQuery(x.Followed)
+	isOther := func(key string) bool { return strings.TrimSuffix(key, "!") != "company" || !filters.Has(key) }
+	if err != nil || slices.ContainsFunc(slices.Collect(maps.Keys(followed)), isOther) {
+		c.fail("followed", CodeTextInvalid, "can only add names to the query's filters by company; remove it")
+	}
 }
 
 // hasPartWithoutValue reports whether a query has a name without "=". It would select events whose value is unknown.

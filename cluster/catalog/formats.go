@@ -75,14 +75,16 @@ var features = []feature{
 	{"a token of an organization", func(op *Op) bool { return op.Token != nil && op.Token.OrganizationID+op.Token.CreatedBy != "" }},
 	{"a link that shows public counts", func(op *Op) bool { return op.Share != nil && op.Share.PublicCounts }},
 	{"a link with filters", func(op *Op) bool { return op.Share != nil && op.Share.Query != "" }},
-	{"renaming a company that a segment or a link filters by", hasMovedNetworks},
+	{"renaming a company that a segment, a link or an exclusion filters by", followsRename},
 
 	// The previous release would store such a secret, but as the leader it would send no messages.
 	{"a notification of an organization", func(op *Op) bool { return op.Secret != nil && op.Secret.notifiedOrganization() != "" }},
 }
 
-func hasMovedNetworks(op *Op) bool {
-	return op.Segment != nil && len(op.Segment.Moved) > 0 || op.Share != nil && len(op.Share.Moved) > 0
+func followsRename(op *Op) bool {
+	return op.Segment != nil && len(op.Segment.Moved) > 0 ||
+		op.Share != nil && len(op.Share.Moved) > 0 ||
+		op.Exclusion != nil && op.Exclusion.Followed != ""
 }
 
 func namesRareVersion(op *Op) bool {

@@ -15,9 +15,10 @@ var featureExamples = map[string][]Op{
 	"a link that shows public counts":   {{Share: &Share{PublicCounts: true}}},
 	"a link with filters":               {{Share: &Share{Query: "country=DE"}}},
 	"a notification of an organization": {{Secret: &Secret{ID: "n", Name: OrganizationNotifications + "acme/n"}}},
-	"renaming a company that a segment or a link filters by": {
+	"renaming a company that a segment, a link or an exclusion filters by": {
 		{Segment: &Segment{Moved: []MovedNetwork{{Network: "AS64500"}}}},
 		{Share: &Share{Moved: []MovedNetwork{{Network: "AS64500"}}}},
+		{Exclusion: &Exclusion{Followed: "company=Nova"}},
 	},
 	`a version with ":", "@" or "/"`: {
 		{Package: &Package{Withdrawn: []Withdrawal{{Version: "1:2.0"}}}},

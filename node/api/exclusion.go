@@ -109,7 +109,7 @@ func findExclusion(c *Call) *catalog.Exclusion {
 
 func showExclusion(c *Call, x *catalog.Exclusion) Exclusion {
 	shown := Exclusion{
-		ID: x.ID, Query: x.Query, Import: x.Import, CIDR: x.CIDR, PackageID: x.PackageID, Package: x.PackageID,
+		ID: x.ID, Query: x.CurrentQuery(), Import: x.Import, CIDR: x.CIDR, PackageID: x.PackageID, Package: x.PackageID,
 		From: x.From, To: x.To, Reason: x.Reason, CreatedAt: Time(x.CreatedAt), UpdatedAt: Time(x.UpdatedAt),
 	}
 	if p := c.view.Package(x.PackageID); p != nil && p.Owner == x.Owner {

@@ -116,7 +116,7 @@ func TestTransfersNameOnlyExclusionsThatTheCallerMayRead(t *testing.T) {
 
 func TestChangesOfNetworksNameTheExclusionsThatTheyAffect(t *testing.T) {
 	env := newTestEnv(t)
-	env.api.opts.Lookups = storedRows{networks: map[uint32][]string{64500: {"Tidal Labs Inc."}}}
+	env.api.opts.Lookups = storedRows{networks: map[uint32][]string{64500: {"Tidal Labs Inc."}}, imports: map[string][]string{"": {"file"}}} // Reef has events
 	env.apply(
 		catalog.Op{Network: &catalog.Network{ID: "network", Number: 64500, Type: catalog.Business}},
 		catalog.Op{Exclusion: &catalog.Exclusion{ID: "old", Owner: "acme", Query: "company=Tidal+Labs"}},

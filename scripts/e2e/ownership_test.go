@@ -65,7 +65,7 @@ func TestCorrectionsFollowThePackage(t *testing.T) {
 	n.awaitRows(8, "owner = 'meadow' and counted")
 }
 
-func TestRenamingACompanyNamesExclusionsOfItsRecordedName(t *testing.T) {
+func TestAnExclusionFollowsACompanyFromItsRecordedName(t *testing.T) {
 	t.Parallel()
 	n := correctedNode{harness.StartNode(t), t}
 	n.Apply(correctionsCatalog + "networks: [{asn: 64500, network_type: business}]")
@@ -78,5 +78,33 @@ func TestRenamingACompanyNamesExclusionsOfItsRecordedName(t *testing.T) {
 	id := firstID(n.Run("create", "exclusion", "acme", "query=company=Tidal Labs"))
 	n.awaitDownloads("rocket", 0)
 
-	n.applies("networks: [{asn: 64500, network_type: business, company: Reef}]", "no longer match 1 exclusion: "+id, "--dry-run")
+	const renamed = "networks: [{asn: 64500, network_type: business, company: Reef}]\n"
+	output, err := n.TryWithInput(renamed, "apply", "-f", "-")
+	require.NoError(t, err, output)
+	require.NotContains(t, output, "exclusion", "a rename needs no warning")
+	n.awaitRows(1, "company = 'Reef' and not counted")
+
+	t.Log("a file with the first name, and an export with both, name the same exclusion")
+	n.applies(renamed+"exclusions: [{owner: acme, query: company=Tidal Labs}]", "no changes", "--dry-run")
+	exported := n.prints("export", "company=Tidal Labs&company=Reef")
+	n.applies(exported, "no changes", "--dry-run", "--prune")
+
+	t.Log("one file changes the exclusion and the name")
+	n.Apply(strings.Replace(renamed, "Reef", "Atoll", 1) + "exclusions: [{owner: acme, query: company=Tidal Labs, reason: Ours}]")
+	n.awaitRows(1, "company = 'Atoll' and not counted")
+
+	t.Log("the earlier export still names it")
+	n.applies(strings.Replace(exported, "company: Reef", "company: Atoll", 1), "0 to create, 1 to update, 0 to delete", "--dry-run", "--prune") // the reason
+
+	t.Log("it doesn't follow a merge, even with a company whose events are all excluded")
+	rows = "id,time,counted,asn,network_owner,network_type,company\ntwo," + time.Now().UTC().Format(time.DateTime) + ",true,64501,Lagoon,business,Lagoon\n"
+	require.NoError(t, os.WriteFile(table, []byte(rows), 0o600))
+	n.Run("create", "exclusion", "acme", "query=company=Lagoon")
+	n.Run("import", table, "--owner", "acme", "--package", "rocket")
+	n.awaitRows(1, "company = 'Lagoon' and not counted")
+	n.applies(strings.Replace(renamed, "Reef", "Lagoon", 1), "no longer match 1 exclusion: "+id, "--dry-run")
+
+	t.Log("an export lists exclusions with the same names once")
+	n.Run("create", "exclusion", "acme", "query=company=Tidal Labs&company=Reef&company=Atoll", "reason=Ours")
+	n.applies(n.prints("export"), "no changes", "--dry-run")
 }

@@ -14,7 +14,7 @@ import (
 
 // OfExclusion returns the filters of a stored exclusion.
 func OfExclusion(x *catalog.Exclusion) []report.Filter {
-	return inFormat(exclusionFilters(x.Query), x.QueryFormat)
+	return inFormat(exclusionFilters(x.CurrentQuery()), x.QueryFormat)
 }
 
 func exclusionFilters(query string) []report.Filter {

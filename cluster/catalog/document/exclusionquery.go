@@ -2,6 +2,7 @@ package document
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -12,7 +13,14 @@ import (
 // file would fail after an upgrade, or exclude other events.
 func (p *planner) readQuery(desired *catalog.Exclusion, existing []*catalog.Exclusion, pos *Position) bool {
 	exists := slices.ContainsFunc(existing, func(x *catalog.Exclusion) bool { return isEntryFor(*desired, x) })
-	if exists || p.opts.ReadFilters == nil {
+	if exists {
+		return true
+	}
+	if i := slices.IndexFunc(existing, func(x *catalog.Exclusion) bool { return wasExportedFrom(*desired, x) }); i >= 0 {
+		desired.Query, desired.Followed = existing[i].Query, existing[i].Followed
+		return true
+	}
+	if p.opts.ReadFilters == nil {
 		return true
 	}
 
@@ -23,6 +31,28 @@ func (p *planner) readQuery(desired *catalog.Exclusion, existing []*catalog.Excl
 	}
 	desired.Query = query
 	return true
+}
+
+// withCurrentQueries returns exclusions for an export. Their queries include the new names of companies, because another cluster
+// doesn't know the former ones. Exclusions that this makes equal are returned once.
+func withCurrentQueries(stored []*catalog.Exclusion) (exported []*catalog.Exclusion) {
+	seen := map[string]bool{}
+	for _, x := range stored {
+		x = new(*x)
+		x.Query, x.Followed = x.CurrentQuery(), ""
+		if name := exclusionName(x); !seen[name] {
+			seen[name] = true
+			exported = append(exported, x)
+		}
+	}
+	return exported
+}
+
+// wasExportedFrom is [isEntryFor] for an entry whose query also has the new names that x had followed at some time.
+func wasExportedFrom(entry catalog.Exclusion, x *catalog.Exclusion) bool {
+	followed, hasMore := strings.CutPrefix(entry.Query, x.Query+"&")
+	entry.Query = x.Query
+	return hasMore && strings.HasPrefix(x.Followed+"&", followed+"&") && isEntryFor(entry, x)
 }
 
 // isEntryFor reports whether an entry of the file selects the same events as the exclusion x, even if their owners differ.

@@ -79,7 +79,7 @@ func ExportWith(view *catalog.View, w io.Writer, opts ExportOptions) error {
 	if isWhole {
 		writeAll(e, "networks", slices.Collect(view.Networks()))
 	}
-	for _, x := range owned(owners, view.Exclusions, view.ExclusionsOf) {
+	for _, x := range withCurrentQueries(owned(owners, view.Exclusions, view.ExclusionsOf)) {
 		e.entry("exclusions", withPackageName(exportedKeys(x), view, x.Owner, x.PackageID))
 	}
 

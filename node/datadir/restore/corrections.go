@@ -114,7 +114,7 @@ func (r *run) noteEndedExclusions() {
 // commandFor returns the command that creates an exclusion.
 func commandFor(x *catalog.Exclusion) string {
 	words := []string{"tallygate create exclusion", x.Owner}
-	fields := [][2]string{{"query", x.Query}, {"import", x.Import}, {"cidr", x.CIDR}, {"package", x.PackageID}, {"from", x.From}, {"to", x.To}}
+	fields := [][2]string{{"query", x.CurrentQuery()}, {"import", x.Import}, {"cidr", x.CIDR}, {"package", x.PackageID}, {"from", x.From}, {"to", x.To}}
 	for _, f := range fields {
 		if key, value := f[0], f[1]; value != "" {
 			words = append(words, key+"="+shell.Quote(value))
