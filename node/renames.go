@@ -21,16 +21,16 @@ type renamingCatalog struct {
 // Propose is [cluster.Cluster.Propose] with the operations of [corrections.FollowRenames] and [corrections.FollowInExclusions].
 func (c renamingCatalog) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
 	view := c.View()
-	saved, err := corrections.FollowRenames(ctx, c.recorded, view, cmd.Ops)
+	ofLinks, err := corrections.FollowRenames(ctx, c.recorded, view, cmd.Ops)
 	if err != nil {
 		return catalog.Result{}, fmt.Errorf("find the segments and links of renamed companies: %w", err)
 	}
-	exclusions, err := corrections.FollowInExclusions(ctx, c.recorded, view, cmd.Ops)
+	ofExclusions, err := corrections.FollowInExclusions(ctx, c.recorded, view, cmd.Ops)
 	if err != nil {
 		return catalog.Result{}, fmt.Errorf("find the exclusions of renamed companies: %w", err)
 	}
 
-	updates := slices.Concat(saved, exclusions)
+	updates := slices.Concat(ofLinks, ofExclusions)
 	if len(updates) == 0 {
 		return c.Cluster.Propose(ctx, cmd)
 	}

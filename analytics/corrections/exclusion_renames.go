@@ -12,10 +12,11 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// FollowInExclusions is [FollowRenames] for exclusions.
+// FollowInExclusions returns the operations that add the new names of renamed companies to exclusions. They belong in the same
+// command as ops.
 //
-// A filter gains a name if no network entry and none of the owner's events had it, and the filter lists every company whose networks
-// get it. So the exclusion selects the same events as before, even if only some networks of a company are renamed.
+// As in [FollowRenames], a company is renamed if it has no network left, and nothing had the new name. Splits and merges aren't
+// followed, so undoing a merge lets the other company's events count again.
 func FollowInExclusions(ctx context.Context, lookups report.Lookups, before *catalog.View, ops []catalog.Op) ([]catalog.Op, error) {
 	if !slices.ContainsFunc(ops, changesNetwork) {
 		return nil, nil
@@ -30,14 +31,25 @@ func FollowInExclusions(ctx context.Context, lookups report.Lookups, before *cat
 	if err != nil && !errors.Is(err, report.ErrDisabled) {
 		return nil, err
 	}
-	renamed := slices.DeleteFunc(renamings(changes), func(r renaming) bool { return hasEntry(before, r.to) })
 
-	var updates []catalog.Op
-	for _, x := range exclusions {
-		added, err := newNames(ctx, lookups, x, renamed)
+	var renamed []renaming
+	for _, r := range renamings(changes) {
+		if !slices.ContainsFunc(exclusions, func(x *catalog.Exclusion) bool { return addedFilters(x, r) != "" }) {
+			continue
+		}
+
+		isRename, err := r.isRename(ctx, lookups, before, after)
 		if err != nil {
 			return nil, err
 		}
+		if isRename {
+			renamed = append(renamed, r)
+		}
+	}
+
+	var updates []catalog.Op
+	for _, x := range exclusions {
+		added := addedFilters(x, renamed...)
 		if added == "" {
 			continue
 		}
@@ -72,13 +84,35 @@ func renamings(changes []Relabeling) (all []renaming) {
 			continue
 		}
 
-		if i := slices.IndexFunc(all, func(r renaming) bool { return sameCompany(r.to, to) }); i >= 0 {
-			all[i].from = append(all[i].from, from)
-		} else {
+		i := slices.IndexFunc(all, func(r renaming) bool { return sameCompany(r.to, to) })
+		switch {
+		case i < 0:
 			all = append(all, renaming{from: []string{from}, to: to})
+		case !slices.Contains(all[i].from, from):
+			all[i].from = append(all[i].from, from)
 		}
 	}
 	return all
+}
+
+// isRename reports whether the name is new, and the former companies have no network left. It also looks at excluded events,
+// because a company may have no others.
+func (r renaming) isRename(ctx context.Context, lookups report.Lookups, before, after *catalog.View) (bool, error) {
+	named, err := lookups.Latest(ctx, ofCompanies("", []string{r.to}), 1)
+	if err != nil && !errors.Is(err, report.ErrDisabled) {
+		return false, err
+	}
+	if len(named) > 0 || hasEntry(before, r.to) {
+		return false, nil
+	}
+
+	q := ofCompanies("", r.from)
+	q.WithExcluded = true
+	known, err := lookups.Networks(ctx, q, maxCompanyNetworks)
+	if err != nil && !errors.Is(err, report.ErrDisabled) {
+		return false, err
+	}
+	return !slices.ContainsFunc(r.from, func(name string) bool { return hasNetworks(after, name, known) }), nil
 }
 
 // isNeededBy reports whether a filter lists all former names, but not the new one.
@@ -89,25 +123,15 @@ func (r renaming) isNeededBy(f report.Filter) bool {
 	return lacks(r.to) && !slices.ContainsFunc(r.from, lacks)
 }
 
-// newNames returns the filters that an exclusion gains, as a query, or "".
-func newNames(ctx context.Context, lookups report.Lookups, x *catalog.Exclusion, renamed []renaming) (string, error) {
+// addedFilters returns the filters that an exclusion needs for new names, as a query, or "".
+func addedFilters(x *catalog.Exclusion, renamed ...renaming) string {
 	var pairs [][2]string
 	for _, f := range companyFilters(x) {
 		for _, r := range renamed {
-			if !r.isNeededBy(f) {
-				continue
-			}
-
-			// Unlike reports, this lookup also finds a company whose events are all excluded.
-			named := report.Selection{Owner: x.Owner, Filters: []report.Filter{{Dimension: report.ByCompany, Values: []string{r.to}}}}
-			packages, err := lookups.Packages(ctx, named)
-			if err != nil && !errors.Is(err, report.ErrDisabled) {
-				return "", err
-			}
-			if len(packages) == 0 {
+			if r.isNeededBy(f) {
 				pairs = append(pairs, [2]string{filter.Key(f), r.to})
 			}
 		}
 	}
-	return display.EncodeQuery(pairs), nil
+	return display.EncodeQuery(pairs)
 }

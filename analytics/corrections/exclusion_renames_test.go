@@ -13,10 +13,11 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// recordedLookups answers from [threeNetworks].
+// recordedLookups answers from [threeNetworks], whose events are all excluded and labeled by the view's entries.
 type recordedLookups struct {
 	report.Lookups
-	err error
+	view *catalog.View
+	err  error
 }
 
 func (r recordedLookups) NetworkOwners(context.Context, []uint32) (map[uint32][]string, error) {
@@ -27,12 +28,21 @@ func (r recordedLookups) NetworkOwners(context.Context, []uint32) (map[uint32][]
 	return owners, r.err
 }
 
-// Packages finds events for a company that the database names.
-func (r recordedLookups) Packages(_ context.Context, s report.Selection) ([]string, error) {
-	if slices.Contains([]string{"Orbit", "Globex"}, s.Filters[0].Values[0]) {
-		return []string{"p"}, r.err
+func (r recordedLookups) Networks(_ context.Context, q report.Query, _ int) (list []report.Network, err error) {
+	for asn, owner := range threeNetworks.owners {
+		network := report.Network{ASN: asn, Owner: owner}
+		name := Relabeling{ASN: asn, Owner: owner}.companyWith(entryIn(r.view, &catalog.Network{Number: asn}))
+		if q.WithExcluded && slices.ContainsFunc(q.Filters[0].Values, func(wanted string) bool { return sameCompany(wanted, name) }) {
+			list = append(list, network)
+		}
 	}
-	return nil, r.err
+	return list, r.err
+}
+
+func (r recordedLookups) Latest(ctx context.Context, q report.Query, limit int) ([]report.Latest, error) {
+	q.WithExcluded = true
+	networks, err := r.Networks(ctx, q, limit)
+	return make([]report.Latest, len(networks)), err
 }
 
 func excluding(query string) *catalog.View {
@@ -50,24 +60,25 @@ func TestExclusionsFollowNewNames(t *testing.T) {
 	}{
 		"a rename":               {commands{naming("Nova Labs", orbit1, orbit2)}, "company=Orbit&client=curl", "company=Nova+Labs"},
 		"all but a company":      {commands{naming("Nova", orbit1, orbit2)}, "company!=orbit", "company!=Nova"},
-		"one network of two":     {commands{naming("Nova", orbit1)}, "company=Orbit", "company=Nova"},
+		"one network of two":     {commands{naming("Nova", orbit1)}, "company=Orbit", ""},
 		"a split":                {commands{slices.Concat(naming("East", orbit1), naming("West", orbit2))}, "company=Orbit", "company=East&company=West"},
-		"a second rename":        {commands{naming("Nova", orbit1), naming("Vega", orbit1)}, "company=Orbit", "company=Nova&company=Vega"},
+		"a second rename":        {commands{naming("Nova", orbit1, orbit2), naming("Vega", orbit1, orbit2)}, "company=Orbit", "company=Nova&company=Vega"},
 		"a range":                {commands{namingRange("Lab"), namingRange("Nova")}, "company=Lab", "company=Nova"},
-		"with a new range":       {commands{slices.Concat(naming("Nova", orbit1), namingRange("Nova"))}, "company=Orbit", "company=Nova"},
-		"an undone rename":       {commands{naming("Nova", orbit1), undoing(orbit1)}, "company=Orbit", "company=Nova"},
-		"a listed name":          {commands{naming("Nova", orbit1)}, "company=Orbit&company=Nova", ""},
+		"with a new range":       {commands{slices.Concat(naming("Nova", orbit1, orbit2), namingRange("Nova"))}, "company=Orbit", "company=Nova"},
+		"an undone rename":       {commands{naming("Nova", orbit1, orbit2), undoing(orbit1, orbit2)}, "company=Orbit", "company=Nova"},
+		"a listed name":          {commands{naming("Nova", orbit1, orbit2)}, "company=Orbit&company=Nova", ""},
 		"another company":        {commands{naming("Nova", globex)}, "company=Orbit", ""},
 		"a merge":                {commands{naming("Globex", orbit1, orbit2)}, "company=Orbit", ""},
-		"a merge with an entry":  {commands{namingRange("Lab"), naming("Lab", orbit1)}, "company=Orbit", ""},
-		"a rename after a merge": {commands{naming("Globex", orbit1), naming("Nova", orbit1, globex)}, "company=Orbit", ""},
-		"two get one name":       {commands{naming("Nova", orbit1, globex)}, "company=Orbit", ""},
-		"both are listed":        {commands{naming("Nova", orbit1, globex)}, "company=Orbit&company=Globex", "company=Nova"},
+		"an undone merge":        {commands{naming("Orbit", globex), undoing(globex)}, "company=Orbit", ""},
+		"a merge with an entry":  {commands{namingRange("Lab"), naming("Lab", orbit1, orbit2)}, "company=Orbit", ""},
+		"a rename after a merge": {commands{naming("Globex", orbit1, orbit2), naming("Nova", orbit1, orbit2, globex)}, "company=Orbit", ""},
+		"two get one name":       {commands{naming("Nova", orbit1, orbit2, globex)}, "company=Orbit", ""},
+		"both are listed":        {commands{naming("Nova", orbit1, orbit2, globex)}, "company=Orbit&company=Globex", "company=Nova"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			view := excluding(tt.query)
 			for _, ops := range tt.commands {
-				updates, err := FollowInExclusions(t.Context(), recordedLookups{}, view, ops)
+				updates, err := FollowInExclusions(t.Context(), recordedLookups{view: view}, view, ops)
 				require.NoError(t, err)
 				view = view.With(slices.Concat(ops, updates))
 			}
@@ -87,6 +98,6 @@ func TestARenameNeedsStatisticsOnlyForExclusionsByCompany(t *testing.T) {
 	_, err = FollowInExclusions(t.Context(), down, excluding("client=curl"), naming("Nova", orbit1))
 	require.NoError(t, err, "with another exclusion")
 
-	_, err = FollowInExclusions(t.Context(), recordedLookups{err: report.ErrDisabled}, excluding("company=Orbit"), naming("Nova", orbit1))
+	_, err = FollowInExclusions(t.Context(), recordedLookups{view: catalog.NewStore().View(), err: report.ErrDisabled}, excluding("company=Orbit"), naming("Nova", orbit1))
 	require.NoError(t, err, "without statistics")
 }

@@ -177,7 +177,7 @@ func (r *renames) follow(ctx context.Context, owner, name string, earlier []cata
 		moved = append(moved, m)
 	}
 
-	if !r.hasNetworks(name, known) {
+	if !hasNetworks(r.after, name, known) {
 		for i := range moved {
 			moved[i].Renamed = moved[i].IsNew
 		}
@@ -218,10 +218,10 @@ func (r *renames) recordedNetworks(ctx context.Context, owner string, companies 
 	return list, nil
 }
 
-// hasNetworks reports whether an entry or a known network belongs to a company after the command.
-func (r *renames) hasNetworks(name string, known []report.Network) bool {
-	return hasEntry(r.after, name) || slices.ContainsFunc(known, func(n report.Network) bool {
-		entry := entryIn(r.after, &catalog.Network{Number: n.ASN})
+// hasNetworks reports whether an entry or a known network belongs to a company in a view.
+func hasNetworks(view *catalog.View, name string, known []report.Network) bool {
+	return hasEntry(view, name) || slices.ContainsFunc(known, func(n report.Network) bool {
+		entry := entryIn(view, &catalog.Network{Number: n.ASN})
 		return sameCompany(Relabeling{ASN: n.ASN, Owner: n.Owner}.companyWith(entry), name)
 	})
 }

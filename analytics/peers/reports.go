@@ -18,7 +18,6 @@ type Reports interface {
 	Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error)
 	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
 	Changes(ctx context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error)
-	Latest(ctx context.Context, q report.Query, limit int) ([]report.Latest, error)
 	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)
 	Companies(ctx context.Context, q report.Query, list report.CompanyList) (report.Companies, error)
 	Pairs(ctx context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error)
@@ -36,7 +35,6 @@ type Reports interface {
 	Backlog(ctx context.Context, q report.Query) (report.Backlog, error)
 	Preview(ctx context.Context, s report.Selection) (report.Preview, error)
 	Versions(ctx context.Context, q report.Query) ([]string, error)
-	Networks(ctx context.Context, q report.Query, limit int) ([]report.Network, error)
 }
 
 // reportRequest is a call of a method of [Reports].

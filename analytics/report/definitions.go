@@ -165,7 +165,7 @@ func (s *Statement) where(q Query, known knownSpellings) {
 	s.equal("pixel_id", q.PixelID)
 	s.Between(q.From, q.To)
 
-	if !q.withExcluded {
+	if !q.WithExcluded {
 		s.Add(" AND " + included)
 	}
 	if !q.Bots {

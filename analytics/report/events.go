@@ -69,7 +69,7 @@ type Cursor struct {
 // count.
 func (r *Reader) Events(ctx context.Context, q Query, columns []string, before Cursor, limit int) (list []Event, err error) {
 	q.names = r.names(ctx)
-	q.withExcluded = true
+	q.WithExcluded = true
 	limit = rowLimit(limit)
 
 	expressions := make([]string, len(columns))

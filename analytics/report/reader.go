@@ -68,7 +68,7 @@ var latestWindows = []time.Duration{time.Hour, 24 * time.Hour, 30 * 24 * time.Ho
 // Latest returns at most limit recent events, newest first. It includes events that don't count.
 func (r *Reader) Latest(ctx context.Context, q Query, limit int) (list []Latest, err error) {
 	q.names = r.names(ctx)
-	q.withExcluded = true
+	q.WithExcluded = true
 	limit = rowLimit(limit)
 
 	err = r.newest(ctx, q, limit, func(p *plan, q Query) (int, error) {

@@ -56,8 +56,10 @@ type Query struct {
 	// zero where [Changes.Total] does, and for [ByVariable].
 	WithTotal bool `json:",omitempty"`
 
-	names        *Names // renames and transfers in the store that is queried
-	withExcluded bool   // also select the rows that exclusions cover
+	// WithExcluded also selects the rows that exclusions cover. It is only for reports that read single events.
+	WithExcluded bool `json:",omitempty"`
+
+	names *Names // renames and transfers in the store that is queried
 }
 
 // Measure is one of the counts in [Totals], for series and lists.

@@ -36,7 +36,7 @@ func (r *Reader) Versions(ctx context.Context, q Query) ([]string, error) {
 		}
 	}
 
-	q.names, q.Bots, q.withExcluded = r.names(ctx), true, true
+	q.names, q.Bots, q.WithExcluded = r.names(ctx), true, true
 	err := r.planned(ctx, q, singleEvents, func(p *plan) error {
 		var s Statement
 		s.Add("SELECT version")

@@ -31,6 +31,15 @@ func (s storedRows) NetworkOwners(context.Context, []uint32) (map[uint32][]strin
 	return s.networks, s.err
 }
 
+func (s storedRows) Networks(context.Context, report.Query, int) ([]report.Network, error) {
+	return nil, s.err
+}
+
+// Latest finds an event for every company, so no name is new.
+func (s storedRows) Latest(context.Context, report.Query, int) ([]report.Latest, error) {
+	return []report.Latest{{}}, s.err
+}
+
 // warns checks that the warnings contain each part. A part that begins with "!" must be absent instead.
 func (a response) warns(t *testing.T, parts ...string) {
 	t.Helper()
@@ -116,7 +125,7 @@ func TestTransfersNameOnlyExclusionsThatTheCallerMayRead(t *testing.T) {
 
 func TestChangesOfNetworksNameTheExclusionsThatTheyAffect(t *testing.T) {
 	env := newTestEnv(t)
-	env.api.opts.Lookups = storedRows{networks: map[uint32][]string{64500: {"Tidal Labs Inc."}}, imports: map[string][]string{"": {"file"}}} // Reef has events
+	env.api.opts.Lookups = storedRows{networks: map[uint32][]string{64500: {"Tidal Labs Inc."}}}
 	env.apply(
 		catalog.Op{Network: &catalog.Network{ID: "network", Number: 64500, Type: catalog.Business}},
 		catalog.Op{Exclusion: &catalog.Exclusion{ID: "old", Owner: "acme", Query: "company=Tidal+Labs"}},

@@ -104,6 +104,11 @@ func TestAnExclusionFollowsACompanyFromItsRecordedName(t *testing.T) {
 	n.awaitRows(1, "company = 'Lagoon' and not counted")
 	n.applies(strings.Replace(renamed, "Reef", "Lagoon", 1), "no longer match 1 exclusion: "+id, "--dry-run")
 
+	t.Log("a company with other networks is split, not renamed")
+	n.Apply(strings.Replace(renamed, "Reef", "Lagoon", 1))
+	n.awaitRows(2, "company = 'Lagoon'")
+	n.applies(renamed, "(company=Lagoon); exclude them by their new company", "--dry-run")
+
 	t.Log("an export lists exclusions with the same names once")
 	n.Run("create", "exclusion", "acme", "query=company=Tidal Labs&company=Reef&company=Atoll", "reason=Ours")
 	n.applies(n.prints("export"), "no changes", "--dry-run")

@@ -48,7 +48,7 @@ func withCurrentQueries(stored []*catalog.Exclusion) (exported []*catalog.Exclus
 	return exported
 }
 
-// wasExportedFrom is [isEntryFor] for an entry whose query also has the new names that x had followed at some time.
+// wasExportedFrom reports whether an entry matches an export of x with new names. The export may be older than the last rename.
 func wasExportedFrom(entry catalog.Exclusion, x *catalog.Exclusion) bool {
 	followed, hasMore := strings.CutPrefix(entry.Query, x.Query+"&")
 	entry.Query = x.Query

@@ -104,7 +104,9 @@ func (r *run) noteEndedExclusions() {
 			narrowed := other.CopyFor(x.Owner, x.PackageID)
 			return x.SameEvents(other) || x.PackageID != "" && narrowed != nil && x.SameEvents(narrowed)
 		}
-		stays := restored.Exclusion(x.ID) != nil || slices.ContainsFunc(restored.ExclusionsInForce(x.Owner), covers)
+		same := restored.Exclusion(x.ID)
+		hasAllNames := same != nil && strings.HasPrefix(same.Followed, x.Followed)
+		stays := hasAllNames || same == nil && slices.ContainsFunc(restored.ExclusionsInForce(x.Owner), covers)
 		if !stays {
 			r.note("an exclusion that the backup lacks has ended; to keep its events out: %s", commandFor(x))
 		}
