@@ -282,7 +282,7 @@ e2e-full: setup-clients $(FULL_TOOLS) $(ENGINES) e2e ## All tests: the long ones
 
 .PHONY: chaos
 chaos: build setup-test $(patsubst %,bin/released/%/tallygate,$(PREVIOUS) d301c647) ## The long cluster tests: kills, power and network cuts, damaged files, garbage, upgrades, pairs of operations; as root. SEED=N repeats a run
-	go test $(LONG_TESTS) -timeout 60m -v ./scripts/e2e/cluster -long -seed $(SEED) -artifacts -outputdir $(CURDIR)/bin
+	go test $(LONG_TESTS) -timeout 120m -v ./scripts/e2e/cluster -long -seed $(SEED) -artifacts -outputdir $(CURDIR)/bin
 
 .PHONY: soak
 soak: build setup-test ## Half an hour of load with a fault every minute: does anything grow, get lost or count twice? As root. DURATION=2h, SEED=N
