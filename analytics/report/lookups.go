@@ -20,8 +20,10 @@ type Lookups interface {
 	// NetworkOwners returns the names that autonomous systems have in events, by ASN.
 	NetworkOwners(ctx context.Context, asns []uint32) (map[uint32][]string, error)
 
-	// Networks, with [Query.WithExcluded], and Latest tell what has a company's name.
+	// Networks returns the networks of the matching events. It includes excluded events only with [Query.WithExcluded].
 	Networks(ctx context.Context, q Query, limit int) ([]Network, error)
+
+	// Latest returns the most recent matching events.
 	Latest(ctx context.Context, q Query, limit int) ([]Latest, error)
 }
 

@@ -12,7 +12,7 @@ import (
 // ErrSource is wrapped by the errors of [Source].
 var ErrSource = errors.New("names no source of public counts")
 
-var errOtherTap = errors.New("Homebrew counts only its own formulae and casks, not those of other taps") //nolint:staticcheck // It begins with a name.
+var errOtherTap = errors.New("Homebrew counts only its own formulae and casks, not those of other taps") //nolint:staticcheck // Homebrew is a proper noun.
 
 const sourceForms = "use github.com/OWNER/REPOSITORY, docker.io/NAME, pypi:NAME, npm:NAME, homebrew:NAME, homebrew-cask:NAME, crates:NAME, the address of its page there, or the command that installs it"
 
