@@ -70,7 +70,7 @@ func (c *setupCommand) Run(ctx context.Context, env *environment) error {
 
 	needsIP := len(status.Records) == 0 && status.Checks[0].State != address.Done
 	if needsIP {
-		ip, _ := prompt.ask("What is the public IP address of this server? Your hosting provider or router shows it:")
+		ip := askForIP(prompt)
 		if ip == "" {
 			return usage("the address is stored, but its DNS record needs the public IP address of this server: run `tallygate setup --ip ADDR`")
 		}
@@ -83,6 +83,19 @@ func (c *setupCommand) Run(ctx context.Context, env *environment) error {
 		return err
 	}
 	return c.awaitChecks(ctx, env.stdout, status)
+}
+
+// askForIP asks until the answer is a public IP address. It returns "" if the user gives none.
+func askForIP(prompt prompter) string {
+	question := "What is the public IP address of this server? Your hosting provider or router shows it:"
+	for {
+		answer, _ := prompt.ask(question)
+		ip, err := address.ParseIP(answer)
+		if err == nil {
+			return ip
+		}
+		question = fmt.Sprintf("That %v:", err)
+	}
 }
 
 // settleDatabases lets the nodes download the network databases, unless the user declines. A download that is recorded without them

@@ -1,7 +1,9 @@
 package address
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -97,17 +99,29 @@ func addressOf(in Answer, before *catalog.Address) (*catalog.Address, error) {
 	if in.LetsEncrypt != nil {
 		a.LetsEncrypt = *in.LetsEncrypt
 	}
-	if text := strings.Trim(in.IP, " []"); text != "" {
-		ip, err := netip.ParseAddr(text)
-		switch {
-		case err != nil:
-			return refuse("ip", "must be an IP address without a port, such as 203.0.113.7")
-		case !Public(ip):
-			return refuse("ip", "can't be reached from the internet; enter the public address that your hosting provider or router shows")
-		}
-		a.IP = ip.Unmap().WithZone("").String()
+
+	ip, err := ParseIP(in.IP)
+	if err != nil {
+		return refuse("ip", err.Error())
 	}
+	a.IP = cmp.Or(ip, a.IP)
 	return a, nil
+}
+
+// ParseIP returns the usual spelling of a public IP address, or "" for a blank text. Its errors continue a sentence about the text.
+func ParseIP(text string) (string, error) {
+	if text = strings.Trim(text, " []"); text == "" {
+		return "", nil
+	}
+
+	ip, err := netip.ParseAddr(text)
+	switch {
+	case err != nil:
+		return "", errors.New("must be an IP address without a port, such as 203.0.113.7")
+	case !Public(ip):
+		return "", errors.New("can't be reached from the internet; enter the public address that your hosting provider or router shows")
+	}
+	return ip.Unmap().WithZone("").String(), nil
 }
 
 // moves returns the operations that serve packages, collections and pixels at the new address name. It moves the objects that are
