@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/tallygate/tallygate/analytics/corrections"
-	"github.com/tallygate/tallygate/analytics/peers"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -15,17 +15,17 @@ import (
 // segments, links and exclusions that name the company in the same command.
 type renamingCatalog struct {
 	*cluster.Cluster
-	recorded peers.Reports
+	lookups report.Lookups
 }
 
 // Propose is [cluster.Cluster.Propose] with the operations of [corrections.FollowRenames] and [corrections.FollowInExclusions].
 func (c renamingCatalog) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
 	view := c.View()
-	ofLinks, err := corrections.FollowRenames(ctx, c.recorded, view, cmd.Ops)
+	ofLinks, err := corrections.FollowRenames(ctx, c.lookups, view, cmd.Ops)
 	if err != nil {
 		return catalog.Result{}, fmt.Errorf("find the segments and links of renamed companies: %w", err)
 	}
-	ofExclusions, err := corrections.FollowInExclusions(ctx, c.recorded, view, cmd.Ops)
+	ofExclusions, err := corrections.FollowInExclusions(ctx, c.lookups, view, cmd.Ops)
 	if err != nil {
 		return catalog.Result{}, fmt.Errorf("find the exclusions of renamed companies: %w", err)
 	}

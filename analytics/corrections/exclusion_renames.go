@@ -2,7 +2,6 @@ package corrections
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -15,8 +14,8 @@ import (
 // FollowInExclusions returns the operations that add the new names of renamed companies to exclusions. They belong in the same
 // command as ops.
 //
-// As in [FollowRenames], a company is renamed if it has no network left, and nothing had the new name. Splits and merges aren't
-// followed, so undoing a merge lets the other company's events count again.
+// As in [FollowRenames], a company is renamed if it has no network left, and nothing had the new name before its first network
+// got it. Splits and merges aren't followed, so undoing a merge lets the other company's events count again.
 func FollowInExclusions(ctx context.Context, lookups report.Lookups, before *catalog.View, ops []catalog.Op) ([]catalog.Op, error) {
 	if !slices.ContainsFunc(ops, changesNetwork) {
 		return nil, nil
@@ -28,34 +27,30 @@ func FollowInExclusions(ctx context.Context, lookups report.Lookups, before *cat
 	}
 
 	changes, err := Relabelings(ctx, lookups, before, after, ops)
-	if err != nil && !errors.Is(err, report.ErrDisabled) {
+	if unlessDisabled(err) != nil {
 		return nil, err
 	}
 
-	var renamed []renaming
-	for _, r := range renamings(changes) {
-		if !slices.ContainsFunc(exclusions, func(x *catalog.Exclusion) bool { return addedFilters(x, r) != "" }) {
+	all := renamings(changes)
+	for _, r := range all {
+		if !slices.ContainsFunc(exclusions, func(x *catalog.Exclusion) bool { return r.addedFilters(x) != "" }) {
 			continue
 		}
-
-		isRename, err := r.isRename(ctx, lookups, before, after)
-		if err != nil {
+		if err := r.examine(ctx, lookups, before, after); err != nil {
 			return nil, err
-		}
-		if isRename {
-			renamed = append(renamed, r)
 		}
 	}
 
 	var updates []catalog.Op
 	for _, x := range exclusions {
-		added := addedFilters(x, renamed...)
-		if added == "" {
+		changed := *x
+		for _, r := range all {
+			r.applyTo(&changed)
+		}
+		changed.PendingNames = slices.DeleteFunc(slices.Clone(changed.PendingNames), func(name string) bool { return !hasEntry(after, name) })
+		if changed.Followed == x.Followed && slices.Equal(changed.PendingNames, x.PendingNames) {
 			continue
 		}
-
-		changed := *x
-		changed.Followed = strings.TrimPrefix(x.Followed+"&"+added, "&")
 
 		// The update must not bring back an exclusion that was just deleted. One that the command itself writes has no version yet.
 		update := catalog.Op{Exclusion: &changed}
@@ -75,19 +70,22 @@ func companyFilters(x *catalog.Exclusion) []report.Filter {
 type renaming struct {
 	from []string
 	to   string
+
+	isNew      bool // nothing had the name before the command
+	isComplete bool // the former companies have no network left
 }
 
-func renamings(changes []Relabeling) (all []renaming) {
+func renamings(changes []Relabeling) (all []*renaming) {
 	for _, change := range changes {
 		from, to := change.companyWith(change.Before), change.companyWith(change.After)
 		if from == "" || to == "" || sameCompany(from, to) {
 			continue
 		}
 
-		i := slices.IndexFunc(all, func(r renaming) bool { return sameCompany(r.to, to) })
+		i := slices.IndexFunc(all, func(r *renaming) bool { return r.gives(to) })
 		switch {
 		case i < 0:
-			all = append(all, renaming{from: []string{from}, to: to})
+			all = append(all, &renaming{from: []string{from}, to: to})
 		case !slices.Contains(all[i].from, from):
 			all[i].from = append(all[i].from, from)
 		}
@@ -95,42 +93,49 @@ func renamings(changes []Relabeling) (all []renaming) {
 	return all
 }
 
-// isRename reports whether the name is new, and the former companies have no network left. It also looks at excluded events,
-// because a company may have no others.
-func (r renaming) isRename(ctx context.Context, lookups report.Lookups, before, after *catalog.View) (bool, error) {
-	named, err := lookups.Latest(ctx, ofCompanies("", []string{r.to}), 1)
-	if err != nil && !errors.Is(err, report.ErrDisabled) {
-		return false, err
-	}
-	if len(named) > 0 || hasEntry(before, r.to) {
-		return false, nil
+func (r *renaming) gives(name string) bool { return sameCompany(r.to, name) }
+
+// examine sets isNew and isComplete. It also looks at excluded events, because a company may have no others.
+func (r *renaming) examine(ctx context.Context, lookups report.Lookups, before, after *catalog.View) (err error) {
+	if r.isNew, err = isNewName(ctx, lookups, before, r.to); err != nil {
+		return err
 	}
 
 	q := ofCompanies("", r.from)
 	q.WithExcluded = true
 	known, err := lookups.Networks(ctx, q, maxCompanyNetworks)
-	if err != nil && !errors.Is(err, report.ErrDisabled) {
-		return false, err
+	r.isComplete = !slices.ContainsFunc(r.from, func(name string) bool { return hasNetworks(after, name, known) })
+	return unlessDisabled(err)
+}
+
+// applyTo adds the name to an exclusion's filters, or to its pending names if the former companies have other networks.
+func (r *renaming) applyTo(x *catalog.Exclusion) {
+	isNew := r.isNew || slices.ContainsFunc(x.PendingNames, r.gives)
+	x.PendingNames = slices.DeleteFunc(slices.Clone(x.PendingNames), r.gives)
+
+	switch added := r.addedFilters(x); {
+	case added == "" || !isNew: // a merge
+	case r.isComplete:
+		x.Followed = strings.TrimPrefix(x.Followed+"&"+added, "&")
+	default:
+		x.PendingNames = append(x.PendingNames, r.to)
 	}
-	return !slices.ContainsFunc(r.from, func(name string) bool { return hasNetworks(after, name, known) }), nil
 }
 
 // isNeededBy reports whether a filter lists all former names, but not the new one.
-func (r renaming) isNeededBy(f report.Filter) bool {
+func (r *renaming) isNeededBy(f report.Filter) bool {
 	lacks := func(name string) bool {
 		return !slices.ContainsFunc(f.Values, func(listed string) bool { return sameCompany(listed, name) })
 	}
 	return lacks(r.to) && !slices.ContainsFunc(r.from, lacks)
 }
 
-// addedFilters returns the filters that an exclusion needs for new names, as a query, or "".
-func addedFilters(x *catalog.Exclusion, renamed ...renaming) string {
+// addedFilters returns the filters that an exclusion needs for the new name, as a query, or "".
+func (r *renaming) addedFilters(x *catalog.Exclusion) string {
 	var pairs [][2]string
 	for _, f := range companyFilters(x) {
-		for _, r := range renamed {
-			if r.isNeededBy(f) {
-				pairs = append(pairs, [2]string{filter.Key(f), r.to})
-			}
+		if r.isNeededBy(f) {
+			pairs = append(pairs, [2]string{filter.Key(f), r.to})
 		}
 	}
 	return display.EncodeQuery(pairs)

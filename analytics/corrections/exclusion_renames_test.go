@@ -45,6 +45,14 @@ func (r recordedLookups) Latest(ctx context.Context, q report.Query, limit int) 
 	return make([]report.Latest, len(networks)), err
 }
 
+// Totals counts a download of Hooli, whose events have expired.
+func (r recordedLookups) Totals(_ context.Context, q report.Query) (report.Totals, error) {
+	if q.Filters[0].Values[0] == "Hooli" {
+		return report.Totals{Downloads: 1}, r.err
+	}
+	return report.Totals{}, r.err
+}
+
 func excluding(query string) *catalog.View {
 	return catalog.NewStore().View().With([]catalog.Op{
 		{Organization: &catalog.Organization{ID: "o", Name: "acme"}},
@@ -61,6 +69,13 @@ func TestExclusionsFollowNewNames(t *testing.T) {
 		"a rename":               {commands{naming("Nova Labs", orbit1, orbit2)}, "company=Orbit&client=curl", "company=Nova+Labs"},
 		"all but a company":      {commands{naming("Nova", orbit1, orbit2)}, "company!=orbit", "company!=Nova"},
 		"one network of two":     {commands{naming("Nova", orbit1)}, "company=Orbit", ""},
+		"one network at a time":  {commands{naming("Nova", orbit1), naming("nova", orbit2)}, "company=Orbit", "company=nova"},
+		"three steps":            {commands{namingRange("Orbit"), naming("Nova", orbit1), namingRange("Nova"), naming("Nova", orbit2)}, "company=Orbit", "company=Nova"},
+		"another one joins":      {commands{naming("Nova", orbit1), naming("Nova", globex), naming("Nova", orbit2)}, "company=Orbit", ""},
+		"a reused name":          {commands{naming("Nova", orbit1), undoing(orbit1), namingRange("Nova"), naming("Nova", orbit1, orbit2)}, "company=Orbit", ""},
+		"a part left earlier":    {commands{naming("East", orbit1), naming("Nova", orbit2)}, "company=Orbit", "company=Nova"},
+		"a merge in two steps":   {commands{naming("Globex", orbit1), naming("Globex", orbit2)}, "company=Orbit", ""},
+		"with an expired one":    {commands{naming("Hooli", orbit1, orbit2)}, "company=Orbit", ""},
 		"a split":                {commands{slices.Concat(naming("East", orbit1), naming("West", orbit2))}, "company=Orbit", "company=East&company=West"},
 		"a second rename":        {commands{naming("Nova", orbit1, orbit2), naming("Vega", orbit1, orbit2)}, "company=Orbit", "company=Nova&company=Vega"},
 		"a range":                {commands{namingRange("Lab"), namingRange("Nova")}, "company=Lab", "company=Nova"},

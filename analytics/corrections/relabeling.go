@@ -22,19 +22,9 @@ type Relabeling struct {
 // Relabelings returns a [Relabeling] for each network that ops change, and for each owner that stored events record for it. The
 // owner determines the company of a network that has no catalog entry. If lookups is nil or fails, the list lacks the owners.
 func Relabelings(ctx context.Context, lookups report.Lookups, before, after *catalog.View, ops []catalog.Op) (all []Relabeling, err error) {
-	names := map[string]bool{}
-	for _, op := range networkOps(ops) {
-		ref, _ := op.Target()
-		for _, entry := range []*catalog.Network{before.Network(ref.ID), after.Network(ref.ID)} {
-			if entry != nil {
-				names[entry.Name()] = true
-			}
-		}
-	}
-
 	var changes []Relabeling
 	var asns []uint32
-	for _, name := range slices.Sorted(maps.Keys(names)) {
+	for _, name := range slices.Sorted(maps.Keys(changedEntries(before, after, ops, (*catalog.Network).Name))) {
 		change := Relabeling{Before: before.NetworkByName(name), After: after.NetworkByName(name)}
 		change.ASN = cmp.Or(change.Before, change.After).Number
 		changes, asns = append(changes, change), append(asns, change.ASN)
@@ -55,8 +45,18 @@ func Relabelings(ctx context.Context, lookups report.Lookups, before, after *cat
 	return all, err
 }
 
-func networkOps(ops []catalog.Op) []catalog.Op {
-	return slices.DeleteFunc(slices.Clone(ops), func(op catalog.Op) bool { return !changesNetwork(op) })
+// changedEntries returns the old or the new entry of each network that ops change, by a key.
+func changedEntries(before, after *catalog.View, ops []catalog.Op, key func(*catalog.Network) string) map[string]*catalog.Network {
+	changed := map[string]*catalog.Network{}
+	for _, op := range slices.DeleteFunc(slices.Clone(ops), func(op catalog.Op) bool { return !changesNetwork(op) }) {
+		ref, _ := op.Target()
+		for _, entry := range []*catalog.Network{before.Network(ref.ID), after.Network(ref.ID)} {
+			if entry != nil {
+				changed[key(entry)] = entry
+			}
+		}
+	}
+	return changed
 }
 
 // LabelFilters returns an exclusion's filters by company and network type. The catalog's network entries affect what these filters

@@ -14,12 +14,6 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// RecordedNetworks finds the networks of stored events. Their companies come from a database, so the catalog doesn't know them.
-type RecordedNetworks interface {
-	Networks(ctx context.Context, q report.Query, limit int) ([]report.Network, error)
-	Totals(ctx context.Context, q report.Query) (report.Totals, error)
-}
-
 // maxCompanyNetworks limits the search for the networks of one company.
 const maxCompanyNetworks = 1000
 
@@ -28,7 +22,7 @@ const maxCompanyNetworks = 1000
 //
 // A company is renamed once it has no network left, and they have got a name that nothing had before. A merge with another
 // company is no rename, because a link would then show that company's downloads.
-func FollowRenames(ctx context.Context, recorded RecordedNetworks, before *catalog.View, ops []catalog.Op) ([]catalog.Op, error) {
+func FollowRenames(ctx context.Context, lookups report.Lookups, before *catalog.View, ops []catalog.Op) ([]catalog.Op, error) {
 	if !slices.ContainsFunc(ops, changesNetwork) {
 		return nil, nil
 	}
@@ -38,7 +32,7 @@ func FollowRenames(ctx context.Context, recorded RecordedNetworks, before *catal
 		return nil, nil
 	}
 
-	r := renames{recorded: recorded, before: before, after: after, changed: changedEntries(before, after, ops), found: map[string][]report.Network{}, isNew: map[string]bool{}}
+	r := renames{lookups: lookups, before: before, after: after, changed: changedEntries(before, after, ops, networkKey), found: map[string][]report.Network{}, isNew: map[string]bool{}}
 	var updates []catalog.Op
 	for _, s := range saved {
 		var moved []catalog.MovedNetwork
@@ -92,24 +86,11 @@ func savedByCompany(view *catalog.View) (all []savedFilters) {
 
 // renames is what one command does to the companies of networks.
 type renames struct {
-	recorded      RecordedNetworks
+	lookups       report.Lookups
 	before, after *catalog.View
 	changed       map[string]*catalog.Network // an old or a new entry, by [networkKey]
 	found         map[string][]report.Network // results of recordedNetworks
 	isNew         map[string]bool             // results of isNewName
-}
-
-func changedEntries(before, after *catalog.View, ops []catalog.Op) map[string]*catalog.Network {
-	changed := map[string]*catalog.Network{}
-	for _, op := range networkOps(ops) {
-		ref, _ := op.Target()
-		for _, entry := range []*catalog.Network{before.Network(ref.ID), after.Network(ref.ID)} {
-			if entry != nil {
-				changed[networkKey(entry)] = entry
-			}
-		}
-	}
-	return changed
 }
 
 // networkKey returns [catalog.MovedNetwork.Network]. It is never an address range, because owners can read it in their history.
@@ -185,18 +166,37 @@ func (r *renames) follow(ctx context.Context, owner, name string, earlier []cata
 	return moved, nil
 }
 
-// isNewName reports whether no entry, and no owner's statistics, had a company before the command.
-func (r *renames) isNewName(ctx context.Context, name string) (bool, error) {
-	if isNew, ok := r.isNew[name]; ok {
-		return isNew, nil
+func (r *renames) isNewName(ctx context.Context, name string) (isNew bool, err error) {
+	isNew, ok := r.isNew[name]
+	if !ok {
+		isNew, err = isNewName(ctx, r.lookups, r.before, name)
+		r.isNew[name] = isNew
+	}
+	return isNew, err
+}
+
+// isNewName reports whether no entry of a view, and no owner's statistics, have a company. Only the totals know of expired events,
+// and only the events know of excluded ones.
+func isNewName(ctx context.Context, lookups report.Lookups, view *catalog.View, name string) (bool, error) {
+	if hasEntry(view, name) {
+		return false, nil
 	}
 
-	counted, err := r.recorded.Totals(ctx, ofCompanies("", []string{name}))
-	if err != nil && !errors.Is(err, report.ErrDisabled) {
+	q := ofCompanies("", []string{name})
+	counted, err := lookups.Totals(ctx, q)
+	if unlessDisabled(err) != nil || counted.Downloads+counted.Views+counted.Events > 0 {
 		return false, err
 	}
-	r.isNew[name] = counted.Downloads+counted.Views+counted.Events == 0 && !hasEntry(r.before, name)
-	return r.isNew[name], nil
+	events, err := lookups.Latest(ctx, q, 1)
+	return len(events) == 0, unlessDisabled(err)
+}
+
+// unlessDisabled returns nil for a cluster without statistics, which has no events to consider, and err otherwise.
+func unlessDisabled(err error) error {
+	if errors.Is(err, report.ErrDisabled) {
+		return nil
+	}
+	return err
 }
 
 // ofCompanies returns the query for all of an owner's events with one of some companies. The empty owner is all.
@@ -210,8 +210,8 @@ func (r *renames) recordedNetworks(ctx context.Context, owner string, companies 
 		return list, nil
 	}
 
-	list, err := r.recorded.Networks(ctx, ofCompanies(owner, companies), maxCompanyNetworks)
-	if err != nil && !errors.Is(err, report.ErrDisabled) {
+	list, err := r.lookups.Networks(ctx, ofCompanies(owner, companies), maxCompanyNetworks)
+	if unlessDisabled(err) != nil {
 		return nil, err
 	}
 	r.found[key] = list

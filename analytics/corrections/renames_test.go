@@ -17,6 +17,7 @@ import (
 
 // recordedOwners has the name of each autonomous system in the database.
 type recordedOwners struct {
+	report.Lookups
 	owners   map[uint32]string
 	ofOthers []report.Network // only in the events of another owner than acme
 	err      error
@@ -39,6 +40,14 @@ func (r recordedOwners) Totals(_ context.Context, q report.Query) (report.Totals
 		return report.Totals{Downloads: 1}, r.err
 	}
 	return report.Totals{}, r.err
+}
+
+// Latest finds an event of Initech, whose events are all excluded.
+func (r recordedOwners) Latest(_ context.Context, q report.Query, _ int) ([]report.Latest, error) {
+	if q.Filters[0].Values[0] == "Initech" {
+		return []report.Latest{{}}, r.err
+	}
+	return nil, r.err
 }
 
 const (
@@ -103,6 +112,7 @@ func TestSavedFiltersFollowRenamedCompanies(t *testing.T) {
 		"an undone rename":       {commands{naming("Nova", orbit1, orbit2), undoing(orbit1, orbit2)}, []string{"Orbit"}, nil},
 		"a merge":                {commands{naming("Globex", orbit1, orbit2)}, []string{"Orbit"}, []string{"Globex"}},
 		"with others' customer":  {commands{naming("Hooli", orbit1, orbit2)}, []string{"Orbit"}, []string{"Hooli"}},
+		"with an excluded one":   {commands{naming("Initech", orbit1, orbit2)}, []string{"Orbit"}, []string{"Initech"}},
 		"a corrected merge":      {commands{naming("Globex", orbit1, orbit2), naming("Nova", orbit1, orbit2)}, []string{"Orbit", "Nova"}, nil},
 		"an undone merge":        {commands{naming("Globex", orbit1, orbit2), undoing(orbit1), undoing(orbit2)}, []string{"Orbit"}, nil},
 		"a department is undone": {commands{naming("Lab", orbit1), undoing(orbit1)}, []string{"Lab"}, []string{"Orbit"}},

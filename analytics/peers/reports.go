@@ -14,7 +14,6 @@ import (
 // Reports returns statistics. *report.Reader implements it for this node's store.
 type Reports interface {
 	report.Lookups
-	Totals(ctx context.Context, q report.Query) (report.Totals, error)
 	Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error)
 	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
 	Changes(ctx context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error)

@@ -25,6 +25,9 @@ type Lookups interface {
 
 	// Latest returns the most recent matching events.
 	Latest(ctx context.Context, q Query, limit int) ([]Latest, error)
+
+	// Totals counts the matching events, also on days that have only totals left. It leaves excluded events out.
+	Totals(ctx context.Context, q Query) (Totals, error)
 }
 
 // Orphans implements [Lookups].

@@ -34,6 +34,10 @@ type Exclusion struct {
 	// events may keep any of the names. Query stays as its author wrote it, so catalog files still name the exclusion. Since format 13.
 	Followed string `json:"followed,omitempty"`
 
+	// PendingNames are new names that only some networks of these companies have got. Such a name is added to Followed when a
+	// company's last network gets it too. Since format 13.
+	PendingNames []string `json:"pending_names,omitempty"`
+
 	PackageID string `json:"package_id,omitempty"`
 
 	// From and To are dates in UTC, or times (RFC 3339). From is inclusive. A date in To is inclusive, and a
@@ -239,6 +243,9 @@ func (x *Exclusion) checkQuery(c *checker) {
 
 // checkFollowed accepts only further values for the query's filters by company.
 func (x *Exclusion) checkFollowed(c *checker) {
+	for _, name := range x.PendingNames {
+		c.required("pending_names", name, MaxLongTextBytes)
+	}
 	if x.Followed == "" || !c.text("followed", x.Followed, MaxLongTextBytes) {
 		return
 	}

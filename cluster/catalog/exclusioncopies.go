@@ -31,8 +31,8 @@ func (x *Exclusion) CopyFor(owner, packageID string) *Exclusion {
 		return (&Exclusion{Query: part}).hasFilter("package")
 	})
 	return &Exclusion{
-		Owner: owner, PackageID: packageID, Query: strings.Join(filters, "&"), QueryFormat: x.QueryFormat, Followed: x.Followed,
-		Import: x.Import, From: x.From, To: x.To,
+		Owner: owner, PackageID: packageID, Query: strings.Join(filters, "&"), QueryFormat: x.QueryFormat,
+		Followed: x.Followed, PendingNames: x.PendingNames, Import: x.Import, From: x.From, To: x.To,
 	}
 }
 

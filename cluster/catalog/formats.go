@@ -84,7 +84,7 @@ var features = []feature{
 func followsRename(op *Op) bool {
 	return op.Segment != nil && len(op.Segment.Moved) > 0 ||
 		op.Share != nil && len(op.Share.Moved) > 0 ||
-		op.Exclusion != nil && op.Exclusion.Followed != ""
+		op.Exclusion != nil && (op.Exclusion.Followed != "" || len(op.Exclusion.PendingNames) > 0)
 }
 
 func namesRareVersion(op *Op) bool {

@@ -19,6 +19,7 @@ var featureExamples = map[string][]Op{
 		{Segment: &Segment{Moved: []MovedNetwork{{Network: "AS64500"}}}},
 		{Share: &Share{Moved: []MovedNetwork{{Network: "AS64500"}}}},
 		{Exclusion: &Exclusion{Followed: "company=Nova"}},
+		{Exclusion: &Exclusion{PendingNames: []string{"Nova"}}},
 	},
 	`a version with ":", "@" or "/"`: {
 		{Package: &Package{Withdrawn: []Withdrawal{{Version: "1:2.0"}}}},

@@ -40,6 +40,10 @@ func (s storedRows) Latest(context.Context, report.Query, int) ([]report.Latest,
 	return []report.Latest{{}}, s.err
 }
 
+func (s storedRows) Totals(context.Context, report.Query) (report.Totals, error) {
+	return report.Totals{}, s.err
+}
+
 // warns checks that the warnings contain each part. A part that begins with "!" must be absent instead.
 func (a response) warns(t *testing.T, parts ...string) {
 	t.Helper()

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -112,4 +113,25 @@ func TestAnExclusionFollowsACompanyFromItsRecordedName(t *testing.T) {
 	t.Log("an export lists exclusions with the same names once")
 	n.Run("create", "exclusion", "acme", "query=company=Tidal Labs&company=Reef&company=Atoll", "reason=Ours")
 	n.applies(n.prints("export"), "no changes", "--dry-run")
+}
+
+func TestAnExclusionFollowsACompanyOneNetworkAtATime(t *testing.T) {
+	t.Parallel()
+	n := correctedNode{harness.StartNode(t), t}
+	const file = "networks: [{asn: 64500, network_type: business, company: %s}, {asn: 64501, network_type: business, company: %s}]\n" +
+		"exclusions: [{owner: acme, query: company=Tidal}]\n"
+	n.Apply(correctionsCatalog + fmt.Sprintf(file, "Tidal", "Tidal"))
+
+	table := filepath.Join(t.TempDir(), "events.csv")
+	rows := fmt.Sprintf("id,time,counted,asn\none,%[1]s,true,64500\ntwo,%[1]s,true,64501\n", time.Now().UTC().Format(time.DateTime))
+	require.NoError(t, os.WriteFile(table, []byte(rows), 0o600))
+	n.Run("import", table, "--owner", "acme", "--package", "rocket")
+	n.awaitRows(2, "company = 'Tidal' and not counted")
+
+	n.applies(fmt.Sprintf(file, "Reef", "Tidal"), "count again")
+	n.awaitRows(1, "company = 'Reef' and counted")
+	n.applies(n.prints("export"), "no changes", "--dry-run", "--prune")
+
+	n.Apply(fmt.Sprintf(file, "Reef", "Reef"))
+	n.awaitRows(2, "company = 'Reef' and not counted")
 }

@@ -39,7 +39,7 @@ func withCurrentQueries(stored []*catalog.Exclusion) (exported []*catalog.Exclus
 	seen := map[string]bool{}
 	for _, x := range stored {
 		x = new(*x)
-		x.Query, x.Followed = x.CurrentQuery(), ""
+		x.Query, x.Followed, x.PendingNames = x.CurrentQuery(), "", nil
 		if name := exclusionName(x); !seen[name] {
 			seen[name] = true
 			exported = append(exported, x)

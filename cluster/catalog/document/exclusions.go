@@ -100,7 +100,8 @@ func (p *planner) planExclusion(desired *catalog.Exclusion, pos *Position) {
 	}
 
 	if current != nil {
-		desired.ID, desired.Meta, desired.QueryFormat, desired.Followed = current.ID, current.Meta, current.QueryFormat, current.Followed
+		desired.ID, desired.Meta, desired.QueryFormat = current.ID, current.Meta, current.QueryFormat
+		desired.Followed, desired.PendingNames = current.Followed, current.PendingNames
 	} else {
 		desired.ID, desired.QueryFormat = p.opts.NewID(), catalog.QueryFormat(desired.Query)
 	}
