@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"slices"
 	"strings"
 )
 
@@ -13,23 +15,42 @@ var errNeedsPerson = errors.New("a token can't do this, because it may be stolen
 
 // agrees asks a question, and reports whether the answer is yes.
 func agrees(ctx context.Context, env *environment, question string) bool {
-	fmt.Fprint(env.stderr, question, " [y/N] ")
+	answer, _ := newPrompter(env).ask(ctx, question+" [y/N]")
+	return answer != "" && isYes(answer)
+}
 
-	answer := make(chan string, 1)
-	go func() { // reading can't be interrupted
-		line, _ := bufio.NewReader(env.stdin).ReadString('\n')
-		answer <- line
-	}()
+// isYes reads the answer to a question whose default is yes.
+func isYes(answer string) bool {
+	return slices.Contains([]string{"", "y", "yes"}, strings.ToLower(answer))
+}
 
-	var line string
+// prompter asks a series of questions. They share one scanner, because it reads ahead if the answers come from a pipe.
+type prompter struct {
+	questions io.Writer
+	answers   *bufio.Scanner
+}
+
+func newPrompter(env *environment) prompter {
+	return prompter{questions: env.stderr, answers: bufio.NewScanner(env.stdin)}
+}
+
+// ask prints a question and returns the answer. ok is false at the end of the input, and after Ctrl-C.
+func (p prompter) ask(ctx context.Context, question string) (answer string, ok bool) {
+	if ctx.Err() != nil { // an earlier question may still be reading
+		return "", false
+	}
+	fmt.Fprint(p.questions, question, " ")
+
+	scanned := make(chan bool, 1)
+	go func() { scanned <- p.answers.Scan() }() // reading can't be interrupted
+
 	select {
-	case line = <-answer:
+	case ok = <-scanned:
 	case <-ctx.Done():
 	}
-	if !strings.HasSuffix(line, "\n") { // after Ctrl-C or Ctrl-D
-		fmt.Fprintln(env.stderr)
+	if !ok {
+		fmt.Fprintln(p.questions)
+		return "", false
 	}
-
-	line = strings.ToLower(strings.TrimSpace(line))
-	return line == "y" || line == "yes"
+	return strings.TrimSpace(p.answers.Text()), true
 }

@@ -157,6 +157,7 @@ func TestRequestsOfCommands(t *testing.T) {
 		{args: "setup --ip 192.0.2.7", answer: fmt.Sprintf(address, true), requests: `GET /v1/address; PUT /v1/address {"name":"get.acme.org","ip":"192.0.2.7"}; GET /v1/address; GET /v1/status`},
 		{args: "setup", stdin: "192.0.2.7\n", answer: `{"name":"a.org","done":true,"checks":[{}]}`, requests: `GET /v1/address; PUT /v1/address {"name":"a.org","ip":"192.0.2.7"}; GET /v1/address`},
 		{args: "setup", stdin: "192.168.1.7\n192.0.2\n192.0.2.7\n", answer: `{"name":"a.org","done":true,"checks":[{}]}`, requests: `GET /v1/address; PUT …"192.0.2.7"}; GET /v1/address`},
+		{args: "setup", stdin: "y\ny\ny\n192.0.2.7\n", answer: `{"name":"a.org","checks":[{}]}`, requests: "GET /v1/address", output: "--ip ADDR", code: exitUsage},
 		{args: "setup", stdin: "192.168.1.7", answer: `{"name":"a.org","checks":[{}]}`, requests: "GET /v1/address", output: "can't be reached from the internet", code: exitUsage},
 		{
 			args: "setup --wait 0s", answer: `{"name":"get.a.org","zone":"a.org","records":[{"type":"A","name":"get","value":"192.0.2.7"}],"checks":[{"name":"name","title":"Name","todo":"Add it."}]}`,

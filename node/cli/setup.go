@@ -1,14 +1,12 @@
 package cli
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -47,7 +45,7 @@ func (c *setupCommand) Run(ctx context.Context, env *environment) error {
 	}
 
 	prompt := newPrompter(env)
-	settings, err := c.completeSettings(prompt, status)
+	settings, err := c.completeSettings(ctx, prompt, status)
 	if err != nil {
 		return err
 	}
@@ -70,7 +68,7 @@ func (c *setupCommand) Run(ctx context.Context, env *environment) error {
 
 	needsIP := len(status.Records) == 0 && status.Checks[0].State != address.Done
 	if needsIP {
-		ip := askForIP(prompt)
+		ip := askForIP(ctx, prompt)
 		if ip == "" {
 			return usage("the address is stored, but its DNS record needs the public IP address of this server: run `tallygate setup --ip ADDR`")
 		}
@@ -85,17 +83,19 @@ func (c *setupCommand) Run(ctx context.Context, env *environment) error {
 	return c.awaitChecks(ctx, env.stdout, status)
 }
 
-// askForIP asks until the answer is a public IP address. It returns "" if the user gives none.
-func askForIP(prompt prompter) string {
+// askForIP returns a public IP address, or "" if the user gives none. It gives up after three answers, because they may come from
+// a program that never ends.
+func askForIP(ctx context.Context, prompt prompter) string {
 	question := "What is the public IP address of this server? Your hosting provider or router shows it:"
-	for {
-		answer, _ := prompt.ask(question)
+	for range 3 {
+		answer, _ := prompt.ask(ctx, question)
 		ip, err := address.ParseIP(answer)
 		if err == nil {
 			return ip
 		}
-		question = fmt.Sprintf("That %v:", err)
+		question = fmt.Sprintf("The address %v:", err)
 	}
+	return ""
 }
 
 // settleDatabases lets the nodes download the network databases, unless the user declines. A download that is recorded without them
@@ -119,7 +119,7 @@ func (c *setupCommand) settleDatabases(ctx context.Context, env *environment, pr
 	}
 
 	if asks {
-		answer, ok := prompt.ask("Countries and companies need two free databases, and can't be added to earlier downloads.\n" +
+		answer, ok := prompt.ask(ctx, "Countries and companies need two free databases, and can't be added to earlier downloads.\n"+
 			"Download them from db-ip.com, and keep them up to date? [Y/n]")
 		if !ok || !isYes(answer) {
 			return nil
@@ -133,21 +133,16 @@ func (c *setupCommand) settleDatabases(ctx context.Context, env *environment, pr
 	return err
 }
 
-// isYes reads the answer to a question whose default is yes.
-func isYes(answer string) bool {
-	return slices.Contains([]string{"", "y", "yes"}, strings.ToLower(answer))
-}
-
 // completeSettings returns the settings from the command line, and prompts for the settings that are neither given there nor
 // stored on the node. The result is zero if there is nothing to change.
-func (c *setupCommand) completeSettings(prompt prompter, status address.Status) (address.Answer, error) {
+func (c *setupCommand) completeSettings(ctx context.Context, prompt prompter, status address.Status) (address.Answer, error) {
 	settings := address.Answer{Name: c.Name, IP: c.IP, LetsEncrypt: c.LetsEncrypt}
 	if settings.Name == "" && status.Name != "" {
 		return settings, nil
 	}
 
 	if settings.Name == "" {
-		settings.Name, _ = prompt.ask("Where will people reach this gateway? Enter a domain that you own, such as get.example.org:")
+		settings.Name, _ = prompt.ask(ctx, "Where will people reach this gateway? Enter a domain that you own, such as get.example.org:")
 	}
 	if settings.Name == "" {
 		return address.Answer{}, usage("missing domain: run `tallygate setup get.example.org` with your own domain")
@@ -157,7 +152,7 @@ func (c *setupCommand) completeSettings(prompt prompter, status address.Status) 
 	}
 
 	if settings.LetsEncrypt == nil && !status.Issues {
-		answer, ok := prompt.ask("Get HTTPS certificates from Let's Encrypt, and accept its terms (https://letsencrypt.org/repository/)? [Y/n]")
+		answer, ok := prompt.ask(ctx, "Get HTTPS certificates from Let's Encrypt, and accept its terms (https://letsencrypt.org/repository/)? [Y/n]")
 		if !ok {
 			return address.Answer{}, usage("missing answer: add --lets-encrypt or --no-lets-encrypt")
 		}
@@ -247,24 +242,4 @@ func printAddressCheck(out io.Writer, check address.Check) {
 	if check.Todo != "" {
 		fmt.Fprintf(out, "%8s %s\n", "", check.Todo)
 	}
-}
-
-// prompter asks a series of questions. They share one scanner, because it reads ahead if the answers come from a pipe.
-type prompter struct {
-	questions io.Writer
-	answers   *bufio.Scanner
-}
-
-func newPrompter(env *environment) prompter {
-	return prompter{questions: env.stderr, answers: bufio.NewScanner(env.stdin)}
-}
-
-// ask prints a question and returns the answer. ok is false at the end of the input.
-func (p prompter) ask(question string) (answer string, ok bool) {
-	fmt.Fprint(p.questions, question, " ")
-	ok = p.answers.Scan()
-	if !ok {
-		fmt.Fprintln(p.questions)
-	}
-	return strings.TrimSpace(p.answers.Text()), ok
 }
