@@ -351,11 +351,10 @@ func (r *auditRow) shorten() (size int, shortened bool) {
 
 // auditLabel returns the label of a field of the catalog.
 func auditLabel(field string) string {
-	if field == "cidr" {
-		return "Addresses"
-	}
-	return strings.TrimSuffix(display.Capital(strings.ReplaceAll(field, "_", " ")), " id")
+	return cmp.Or(auditLabels[field], strings.TrimSuffix(display.Capital(strings.ReplaceAll(field, "_", " ")), " id"))
 }
+
+var auditLabels = map[string]string{"asn": "ASN", "cidr": "Addresses", "followed": "New company names", "pending_names": "Rename in progress"}
 
 // auditColumns are the columns of [display.Name] for fields that hold codes.
 var auditColumns = map[catalog.Kind]map[string]string{
