@@ -9,6 +9,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // FollowInExclusions returns the operations that add the new names of renamed companies to exclusions. They belong in the same
@@ -71,6 +72,7 @@ type renaming struct {
 	from []string
 	to   string
 
+	isJoined   bool // a network without a company gets the name too
 	isNew      bool // nothing had the name before the command
 	isComplete bool // the former companies have no network left
 }
@@ -78,16 +80,21 @@ type renaming struct {
 func renamings(changes []Relabeling) (all []*renaming) {
 	for _, change := range changes {
 		from, to := change.companyWith(change.Before), change.companyWith(change.After)
-		if from == "" || to == "" || sameCompany(from, to) {
+		if to == "" || sameCompany(from, to) {
 			continue
 		}
 
-		i := slices.IndexFunc(all, func(r *renaming) bool { return r.gives(to) })
+		r := slicesx.Find(all, func(r *renaming) bool { return r.gives(to) })
+		if r == nil {
+			r = &renaming{to: to}
+			all = append(all, r)
+		}
+
 		switch {
-		case i < 0:
-			all = append(all, &renaming{from: []string{from}, to: to})
-		case !slices.Contains(all[i].from, from):
-			all[i].from = append(all[i].from, from)
+		case from == "":
+			r.isJoined = true
+		case !slices.Contains(r.from, from):
+			r.from = append(r.from, from)
 		}
 	}
 	return all
@@ -108,16 +115,20 @@ func (r *renaming) examine(ctx context.Context, lookups report.Lookups, before, 
 	return unlessDisabled(err)
 }
 
-// applyTo adds the name to an exclusion's filters, or to its pending names if the former companies have other networks.
+// applyTo adds the name to an exclusion's filters if the rename is complete. Otherwise, the name is pending for as long as only
+// networks of the excluded companies get it, because any other network may belong to another company.
 func (r *renaming) applyTo(x *catalog.Exclusion) {
 	isNew := r.isNew || slices.ContainsFunc(x.PendingNames, r.gives)
 	x.PendingNames = slices.DeleteFunc(slices.Clone(x.PendingNames), r.gives)
 
-	switch added := r.addedFilters(x); {
-	case added == "" || !isNew: // a merge
-	case r.isComplete:
+	added := r.addedFilters(x)
+	if added == "" || !isNew {
+		return
+	}
+
+	if r.isComplete {
 		x.Followed = strings.TrimPrefix(x.Followed+"&"+added, "&")
-	default:
+	} else if !r.isJoined {
 		x.PendingNames = append(x.PendingNames, r.to)
 	}
 }
@@ -127,7 +138,7 @@ func (r *renaming) isNeededBy(f report.Filter) bool {
 	lacks := func(name string) bool {
 		return !slices.ContainsFunc(f.Values, func(listed string) bool { return sameCompany(listed, name) })
 	}
-	return lacks(r.to) && !slices.ContainsFunc(r.from, lacks)
+	return len(r.from) > 0 && lacks(r.to) && !slices.ContainsFunc(r.from, lacks)
 }
 
 // addedFilters returns the filters that an exclusion needs for the new name, as a query, or "".

@@ -72,6 +72,8 @@ func TestExclusionsFollowNewNames(t *testing.T) {
 		"one network at a time":  {commands{naming("Nova", orbit1), naming("nova", orbit2)}, "company=Orbit", "company=nova"},
 		"three steps":            {commands{namingRange("Orbit"), naming("Nova", orbit1), namingRange("Nova"), naming("Nova", orbit2)}, "company=Orbit", "company=Nova"},
 		"another one joins":      {commands{naming("Nova", orbit1), naming("Nova", globex), naming("Nova", orbit2)}, "company=Orbit", ""},
+		"a new range joins":      {commands{naming("Nova", orbit1), namingRange("Nova"), naming("Nova", orbit2)}, "company=Orbit", ""},
+		"only a new range":       {commands{namingRange("Nova")}, "company=Orbit", ""},
 		"a reused name":          {commands{naming("Nova", orbit1), undoing(orbit1), namingRange("Nova"), naming("Nova", orbit1, orbit2)}, "company=Orbit", ""},
 		"a part left earlier":    {commands{naming("East", orbit1), naming("Nova", orbit2)}, "company=Orbit", "company=Nova"},
 		"a merge in two steps":   {commands{naming("Globex", orbit1), naming("Globex", orbit2)}, "company=Orbit", ""},
