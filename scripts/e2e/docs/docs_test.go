@@ -105,13 +105,13 @@ dns() { # set the nodes in DNS and wait until users know; without nodes, downloa
 	until cmp -s "$HOME/dns" "$HOME/dns.known"; do sleep 0.05; done
 }
 users() {
-	for ((n = 1; ; n++)); do
+	while :; do
 		cp "$HOME/dns" "$HOME/dns.known"
 		read -r nodes <"$HOME/dns.known"
 		case $nodes in closed) return ;; "") sleep 0.1; continue ;; esac
 		at=$(for node in $nodes; do grep " $node.example.org" /etc/hosts; done | cut -d' ' -f1 | paste -sd,)
 		curl --silent --show-error --resolve "get.acme.org:443:$at" --output /dev/null --write-out "%{http_code} from $nodes\n" \
-			https://get.acme.org/dl/$n/linux.tgz || :
+			https://get.acme.org/dl/1.2/linux.tgz || :
 		sleep 0.1 # limits the rate
 	done
 }
@@ -138,7 +138,11 @@ check_service() { # check downloads and data on the current machine
 	for ((i = 0; ; i++)); do
 		counted=$(tallygate sql --format csv "SELECT count(*) FROM downloads WHERE package = 'rocket-cli'" | tail -1)
 		[ "$counted" != $(wc -l <"$HOME/downloads") ] || break
-		[ $i -lt 1000 ] || { echo "$counted downloads counted, want $(wc -l <"$HOME/downloads")"; return 1; }
+		if [ $i = 1000 ]; then
+			echo "$counted downloads counted, want $(wc -l <"$HOME/downloads")"
+			tallygate sql "SELECT node, uncounted, count(*) FROM events GROUP BY ALL"
+			return 1
+		fi
 		sleep 0.2
 	done
 	state | diff "$HOME/state" -
