@@ -88,10 +88,6 @@ func (c *Cluster) propose(ctx context.Context, cmd *catalog.Command) (catalog.Re
 	}
 
 	result, err := c.decide(ctx, cmd)
-	refusedByOldLeader := err == nil && needsNewerFormat(result) && view.Format() < catalog.OldestFormat
-	if refusedByOldLeader {
-		result, err = c.decideAfterRaise(ctx, cmd)
-	}
 	if errors.Is(err, member.ErrNoLeader) {
 		return result, fmt.Errorf("%w. The change may still take effect; `tallygate get audit` shows whether it has", err)
 	}

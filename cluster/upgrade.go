@@ -3,13 +3,10 @@ package cluster
 import (
 	"context"
 	"errors"
-	"slices"
-	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/lib/conversion"
-	"github.com/tallygate/tallygate/cluster/membership"
 )
 
 // During an upgrade, nodes of two releases work together. The leader raises the catalog to [catalog.OldestFormat] at once, which both
@@ -33,49 +30,6 @@ func (c *Cluster) raiseOldFormat(ctx context.Context, _ uint64) error {
 		}
 	}
 	return ctx.Err()
-}
-
-// firstCampaignPause is the pause after the first attempt of leadToRaiseFormat, which fails while this node's log is incomplete. The
-// pause doubles, because each attempt deposes the leader, and a node with a full disk would never stop.
-const firstCampaignPause = 2 * time.Second
-
-// leadToRaiseFormat makes this voter the leader if the catalog may otherwise stay below [catalog.OldestFormat]. A leader of 0.9.0
-// doesn't raise it while a member is absent that it hasn't seen, and so refuses every command of the upgraded nodes.
-func (w *watch) leadToRaiseFormat(view *catalog.View) {
-	c, group := w.c, w.c.raft.group()
-	if view.Format() >= catalog.OldestFormat || group == nil || !c.caughtUp(view) || time.Since(w.campaigned) < w.campaignPause {
-		return
-	}
-
-	leader, isKnown := c.gossip.Member(c.Leader())
-	leaderMayRefuse := isKnown && leader.Formats[1] == catalog.OldestFormat && len(c.unresponsive(anyNode)) > 0
-	if !leaderMayRefuse {
-		return
-	}
-
-	c.log.Info("taking over from a leader of the previous release, to raise the catalog's format", "peer", leader.ID)
-	w.campaigned, w.campaignPause = time.Now(), max(2*w.campaignPause, firstCampaignPause)
-	ctx, cancel := context.WithTimeout(c.ctx, time.Second)
-	defer cancel()
-	group.Campaign(ctx)
-}
-
-// decideAfterRaise proposes a command again that a leader of 0.9.0 has refused, once leadToRaiseFormat has succeeded.
-func (c *Cluster) decideAfterRaise(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
-	upgradedVoterRuns := slices.ContainsFunc(c.gossip.Members(), func(m membership.Member) bool {
-		return m.State.Present() && c.votes(m.ID) && m.Formats[1] > catalog.OldestFormat
-	})
-
-	waiting, cancel := context.WithTimeout(ctx, 5*firstCampaignPause)
-	defer cancel()
-	if upgradedVoterRuns && c.await(waiting, func() bool { return c.View().Format() >= catalog.OldestFormat }) {
-		return c.decide(ctx, cmd)
-	}
-
-	return catalog.Result{Errors: []*catalog.Error{{
-		Code:    catalog.CodeCommandFormat,
-		Message: "while a member is down, the leader's version refuses the changes of upgraded nodes; upgrade the voters, or use a node that isn't upgraded",
-	}}}, nil
 }
 
 // needsNewerFormat reports whether a command was rejected because of the catalog's format.

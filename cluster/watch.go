@@ -27,10 +27,6 @@ type watch struct {
 
 	lostVoter string // see [Cluster.lostVoter]
 
-	// See leadToRaiseFormat.
-	campaigned    time.Time
-	campaignPause time.Duration
-
 	leaderless time.Time // when the current period without a leader began, or zero
 	logged     bool      // whether this was logged
 }
@@ -76,7 +72,6 @@ func (w *watch) check() {
 	c.raft.restartIfWedged()
 	c.checkOldMembers(view)
 	c.updateAllUpgraded(view)
-	w.leadToRaiseFormat(view)
 
 	for n := range view.Nodes() {
 		w.checkNode(n)

@@ -11,10 +11,10 @@ import "slices"
 // TestNewFieldsAndValuesNeedANewFormat.
 
 // Format is the newest format of commands that this build reads, and the format of a new cluster.
-const Format = 13
+const Format = 14
 
 // OldestFormat is the newest format that the previous release reads. This build writes no older one, but replays them all.
-const OldestFormat = 12
+const OldestFormat = 13
 
 // Formats from which Apply follows another rule. The conditions on them replay stored logs: releases up to 0.9.0 gave each command the
 // oldest format that could express it, and began each cluster with format 1.
@@ -29,14 +29,14 @@ const (
 	KeptFormat               = 10 // 0.7.0: [Kept]
 	OwnersFormat             = 11 // 0.8.0: only the admins of its owner change a credential
 	ListsFormat              = 12 // 0.9.0: a variable stands for the items of its list, and segments filter by path
-	versionNamesFormat       = 13 // a version may have [rareSigns]
+	versionNamesFormat       = 13 // 0.10.0: a version may have [rareSigns]
 )
 
 // Formats of the catalog from which Apply follows a rule. A new rule asks for the catalog's format, as these do, because a command's
 // format only says who can read it.
 const (
-	listMembersFormat = 13 // a list can't be dropped or erased while an exclusion filters by a member of its items
-	tokenUsersFormat  = 13 // a disabled user gets no token, and only an operator gets the scope cluster
+	listMembersFormat = 13 // 0.10.0: a list can't be dropped or erased while an exclusion filters by a member of its items
+	tokenUsersFormat  = 13 // 0.10.0: a disabled user gets no token, and only an operator gets the scope cluster
 )
 
 // failFrom is [checker.fail] for a rule that Apply follows once the catalog has a format. Previews always follow it.
@@ -68,31 +68,7 @@ type feature struct {
 }
 
 // features lists what needs [Format]. It is emptied at each release. To add one, add a line here and an example to formats_test.go.
-var features = []feature{
-	{"listing a package", func(op *Op) bool { return op.Package != nil && op.Package.Listed }},
-	{"the state of a restored copy", func(op *Op) bool { return op.Setup != nil && op.Setup.Paused }},
-	{"a version with \":\", \"@\" or \"/\"", namesRareVersion},
-	{"a token of an organization", func(op *Op) bool { return op.Token != nil && op.Token.OrganizationID+op.Token.CreatedBy != "" }},
-	{"a link that shows public counts", func(op *Op) bool { return op.Share != nil && op.Share.PublicCounts }},
-	{"a link with filters", func(op *Op) bool { return op.Share != nil && op.Share.Query != "" }},
-	{"renaming a company that a segment, a link or an exclusion filters by", followsRename},
-
-	// The previous release would store such a secret, but as the leader it would send no messages.
-	{"a notification of an organization", func(op *Op) bool { return op.Secret != nil && op.Secret.notifiedOrganization() != "" }},
-}
-
-func followsRename(op *Op) bool {
-	return op.Segment != nil && len(op.Segment.Moved) > 0 ||
-		op.Share != nil && len(op.Share.Moved) > 0 ||
-		op.Exclusion != nil && (op.Exclusion.Followed != "" || len(op.Exclusion.PendingNames) > 0)
-}
-
-func namesRareVersion(op *Op) bool {
-	if op.Package != nil {
-		return slices.ContainsFunc(op.Package.Withdrawn, func(w Withdrawal) bool { return hasRareSigns(w.Version + w.Previous) })
-	}
-	return op.Approve != nil && hasRareSigns(op.Approve.Version)
-}
+var features = []feature{}
 
 // FormatOf returns the format of a command with the operations.
 func FormatOf(ops []Op) int {

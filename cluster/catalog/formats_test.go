@@ -8,25 +8,7 @@ import (
 )
 
 // featureExamples has operations for each of [features], by its name.
-var featureExamples = map[string][]Op{
-	"listing a package":                 {{Package: &Package{Listed: true}}},
-	"the state of a restored copy":      {{Setup: &Setup{Paused: true}}},
-	"a token of an organization":        {{Token: &Token{OrganizationID: "acme"}}, {Token: &Token{CreatedBy: "kim"}}},
-	"a link that shows public counts":   {{Share: &Share{PublicCounts: true}}},
-	"a link with filters":               {{Share: &Share{Query: "country=DE"}}},
-	"a notification of an organization": {{Secret: &Secret{ID: "n", Name: OrganizationNotifications + "acme/n"}}},
-	"renaming a company that a segment, a link or an exclusion filters by": {
-		{Segment: &Segment{Moved: []MovedNetwork{{Network: "AS64500"}}}},
-		{Share: &Share{Moved: []MovedNetwork{{Network: "AS64500"}}}},
-		{Exclusion: &Exclusion{Followed: "company=Nova"}},
-		{Exclusion: &Exclusion{PendingNames: []string{"Nova"}}},
-	},
-	`a version with ":", "@" or "/"`: {
-		{Package: &Package{Withdrawn: []Withdrawal{{Version: "1:2.0"}}}},
-		{Package: &Package{Withdrawn: []Withdrawal{{Version: "2.0", Previous: "cli@1.9"}}}},
-		{Approve: &Approval{Version: "release/7"}},
-	},
-}
+var featureExamples = map[string][]Op{}
 
 func TestOnlyFeaturesNeedTheNewestFormat(t *testing.T) {
 	assert.Equal(t, OldestFormat, FormatOf(everything()), "format of operations that the previous release knows")

@@ -63,8 +63,7 @@ func TestNewFieldsAndValuesNeedANewFormat(t *testing.T) {
 		}
 		for _, use := range uses[item] {
 			if FormatOf([]Op{use.op}) <= OldestFormat {
-				t.Errorf("the previous release doesn't know %s (in %s): add it to features in formats.go, "+
-					"and increase Format if it equals OldestFormat", item, use.path)
+				t.Errorf("the previous release doesn't know %s (in %s): add it to features in formats.go", item, use.path)
 			}
 		}
 	}

@@ -53,8 +53,9 @@ func TestAnExclusionKeepsTheListThatItReads(t *testing.T) {
 				assert.NoError(t, result.Err())
 			}
 
-			// Nodes of 0.9.0 apply the command, so only its proposer can refuse it.
+			// In a catalog of an older format, only the proposer refuses the command, so that stored logs replay unchanged.
 			upgraded := withExclusionByTools(t, ListsFormat, tt.query)
+			cmd.Format = ListsFormat
 			assert.Equal(t, tt.isRefused, len(upgraded.View().CheckNewerRules(cmd)) > 0, "the proposer refuses it in format 12")
 			result, _ = upgraded.Apply(recoded(t, cmd))
 			require.NoError(t, result.Err(), "a replay in format 12")

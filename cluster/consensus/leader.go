@@ -152,18 +152,6 @@ func (c *Consensus) TransferLeadership(ctx context.Context, to ...string) error 
 	return failed
 }
 
-// Campaign starts an election at once, as if the leader had handed over to this node. If this node's log is incomplete, another
-// voter wins. Campaign does nothing unless this node is a follower with a vote.
-func (c *Consensus) Campaign(ctx context.Context) {
-	votes := slices.ContainsFunc(c.Servers(), func(s Server) bool { return s.Voter && s.ID == string(c.id) })
-	if !votes || !c.electing.Load() || c.raft.State() != raft.Follower {
-		return
-	}
-
-	request := &raft.TimeoutNowRequest{ProtocolVersion: raft.ProtocolVersionMax}
-	c.trans.pass(ctx, raft.RPC{Command: request, RespChan: make(chan raft.RPCResponse, 1)})
-}
-
 // ConfirmLeadership returns when this node's catalog has every change that any leader had acknowledged before the call (Ongaro's
 // thesis, section 6.4). A leader that was frozen or cut off may not know of its successor, so a majority of the voters must
 // accept a request that was sent after the call began. It returns the same errors as [Consensus.AwaitApplied].

@@ -42,6 +42,26 @@ func startReleased(t *testing.T, commit string) *testCluster {
 	return c
 }
 
+// startUpgraded starts three nodes of the previous release that were upgraded from an older one. Their catalog has the oldest format that
+// the previous release writes, as in most real clusters, so this version has to raise it.
+func startUpgraded(t *testing.T) *testCluster {
+	t.Helper()
+	c := startReleased(t, tooOld)
+	for _, m := range c.nodes {
+		m.Stop()
+	}
+	for _, m := range c.nodes {
+		m.install(harness.Released(t, harness.PreviousRelease(t)))
+		m.Start()
+	}
+	c.awaitMembers(3, 3)
+
+	_, err := c.nodes[0].write(context.Background(), "glider", "files")
+	require.NoError(t, err, "a change with the previous release")
+	c.awaitEqualCatalogs()
+	return c
+}
+
 // install sets the binary of a node's next start. It is this version if binary is empty.
 func (m *member) install(binary string) {
 	m.ChangeOptions(func(o *harness.NodeOptions) { o.Binary = binary })
@@ -91,7 +111,7 @@ func (c *testCluster) withdrawOnEach(prefix string) {
 
 func TestRollingUpgradeFromThePreviousRelease(t *testing.T) {
 	previous := harness.PreviousRelease(t)
-	c := startReleased(t, previous)
+	c := startUpgraded(t)
 
 	l := startLoad(t, c.nodes, "rocket", true)
 	for i, m := range c.nodes {
@@ -119,9 +139,9 @@ func TestRollingUpgradeFromThePreviousRelease(t *testing.T) {
 	report(t, "3 nodes of the previous release upgraded one by one under %d downloads: 0 failed, and each is stored once", l.served.Load())
 }
 
-// After their restarts, neither the leader of the previous release nor the upgraded node knows what the dead member reads.
+// After their restarts, the other nodes know only from their disks which formats the dead member reads.
 func TestDeadMemberOfThePreviousReleaseBlocksNoWithdrawal(t *testing.T) {
-	c := startReleased(t, harness.PreviousRelease(t))
+	c := startUpgraded(t)
 	upgraded, old, dead := c.nodes[0], c.nodes[1], c.nodes[2]
 	dead.Kill()
 	old.Stop()
