@@ -90,16 +90,13 @@ func (s archiveSafeguard) Test(ctx context.Context, value safeguard.Archive, _ s
 		return fmt.Errorf("node %s didn't respond: %w; start it, or choose another node", s.nameOf(value.Node), err)
 	case result.Failure != "":
 		return fmt.Errorf("on node %s: %s", s.nameOf(value.Node), result.Failure)
-	case result.IsPublic:
-		return archive.ErrPublic
 	}
 	return nil
 }
 
 // probeResult is the error of [clusterLayer.probeArchive] as it travels between nodes.
 type probeResult struct {
-	Failure  string `json:"failure,omitempty"`   // why the node can't write to the bucket
-	IsPublic bool   `json:"is_public,omitempty"` // set by 0.9.0, in place of Failure
+	Failure string `json:"failure,omitempty"` // why the node can't write to the bucket
 }
 
 func probeResultOf(err error) probeResult {

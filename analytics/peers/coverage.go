@@ -31,9 +31,6 @@ type Coverage struct {
 	// Longer lists the IDs of the members that are known to have a longer retention.
 	Longer []string `json:"longer,omitempty"`
 
-	// Totals is always true. Without it, a node of 0.9.0 doesn't compare the totals of expired days.
-	Totals bool `json:"totals,omitempty"`
-
 	// These fields are set only for this node's own store.
 	filesLost      int64     // see [store.Store.FilesLost]
 	holdsRows      bool      // see [store.Store.HoldsRows]

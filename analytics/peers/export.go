@@ -3,10 +3,8 @@ package peers
 import (
 	"context"
 	"io"
-	"strings"
 
 	"github.com/tallygate/tallygate/analytics/exports"
-	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // Exports writes exports. *exports.Exporter implements it for this node's store.
@@ -28,7 +26,7 @@ func (q exportRequest) run(ctx context.Context, own *Queries, w io.Writer) (any,
 		}
 	}
 
-	q.Kind = exports.Kind(strings.TrimPrefix(string(q.Kind), ofOwners))
+	q.Kind = exports.Kind(plainName(string(q.Kind)))
 	return own.Exports.Write(ctx, w, q.Query)
 }
 
@@ -40,9 +38,6 @@ type RemoteExports struct {
 
 // Write implements [Exports].
 func (r RemoteExports) Write(ctx context.Context, w io.Writer, q exports.Query) (exports.Result, error) {
-	if q.Owner == catalog.AllMine {
-		q.Kind = ofOwners + q.Kind
-	}
 	return answer[exports.Result](ctx, r.Remote, w, exportRequest{q, r.events})
 }
 

@@ -2,7 +2,6 @@ package peers
 
 import (
 	"errors"
-	"strings"
 
 	"github.com/tallygate/tallygate/analytics/exports"
 	"github.com/tallygate/tallygate/analytics/imports"
@@ -89,13 +88,10 @@ func (f *Failure) resolve() *Failure {
 		}
 	}
 
-	// ErrBehind is recognized by its message. It can't get its own code, because nodes of 0.9.0 try the next node only for codes
-	// that they know.
+	// ErrBehind is recognized by its message. It has no code of its own, because nodes of 0.10.0 send none, and try the next node
+	// only for codes that they know.
 	if f.Message == ErrBehind.Error() {
 		f.is = ErrBehind
-	}
-	if f.Code == "unknown" && strings.Contains(f.Message, ofOwners) {
-		f.is = report.ErrOldNode
 	}
 	return f
 }

@@ -113,7 +113,7 @@ func tryNext(err error) bool {
 	case "unavailable", "reports_disabled", "sql_disabled", "exports_disabled":
 		return true
 	}
-	return errors.Is(f, report.ErrOldNode)
+	return false
 }
 
 type countingWriter struct {

@@ -3,12 +3,10 @@ package peers
 import (
 	"context"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // Reports returns statistics. *report.Reader implements it for this node's store.
@@ -69,7 +67,7 @@ func (reportRequest) path() string { return PathReport }
 
 func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any, error) {
 	r := own.Reports
-	switch strings.TrimPrefix(q.Method, ofOwners) {
+	switch plainName(q.Method) {
 	case "totals":
 		return r.Totals(ctx, q.Query)
 	case "series":
@@ -96,9 +94,9 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 		return r.Installations(ctx, q.Query, q.Step)
 	case "variables":
 		return r.Variables(ctx, q.Query)
-	case "values", "values" + ofSources:
+	case "values":
 		return r.Values(ctx, q.Query, q.By, q.Per, q.Limit)
-	case "values-of-each", "values-of-each" + ofSources:
+	case "values-of-each":
 		return r.ValuesOfEach(ctx, q.Query, q.Lists, q.Per, q.Limit)
 	case "failures":
 		return r.Failures(ctx, q.Query, q.Limit)
@@ -126,21 +124,13 @@ func (q reportRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 	return nil, unknownMethod(q.Method)
 }
 
-// ofSources ends the names of methods that count sources. Nodes of 0.9.0 send these names.
-const ofSources = "-of-sources"
-
-// ofOwners begins the names of methods and kinds for requests that have a [catalog.Reach], or group by owner. A node of 0.9.0 refuses
-// them. Otherwise it would ignore the reach, and answer with zeros.
-const ofOwners = "owners-"
+// plainName returns the name of a method or a kind of export without the prefix and the suffix that nodes of 0.10.0 may add.
+func plainName(name string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(name, "owners-"), "-of-sources")
+}
 
 func askReport[Out any](ctx context.Context, r *Remote, q reportRequest) (Out, error) {
 	q.Zone = q.Query.Zone.String()
-	if q.Per == report.PerSource {
-		q.Method += ofSources
-	}
-	if q.Query.Owner == catalog.AllMine || q.By == report.ByOwner || slices.Contains(q.Lists, report.ByOwner) {
-		q.Method = ofOwners + q.Method
-	}
 	return answer[Out](ctx, r, io.Discard, q)
 }
 

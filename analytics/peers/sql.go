@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/analytics/sql"
-	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // Statements runs SQL. *sql.Runner implements it for this node's store.
@@ -26,14 +25,14 @@ type sqlRequest struct {
 	Limit  int        `json:"limit"`
 }
 
-// scoped is the prefix of the method name for statements that may not read all rows. Without it, a node of 0.9.0 ignores the
+// scoped is the prefix of the method name for statements that may not read all rows. Without it, a node of 0.10.0 ignores the
 // scope and exposes all rows.
 const scoped = "scoped-"
 
 func (sqlRequest) path() string { return PathStatement }
 
 func (q sqlRequest) run(ctx context.Context, own *Queries, w io.Writer) (any, error) {
-	method, limited := strings.CutPrefix(strings.TrimPrefix(q.Method, ofOwners), scoped)
+	method, limited := strings.CutPrefix(plainName(q.Method), scoped)
 	if limited {
 		q.Scope.All = false
 	} else {
@@ -54,9 +53,6 @@ func (q sqlRequest) run(ctx context.Context, own *Queries, w io.Writer) (any, er
 func askSQL[Out any](ctx context.Context, r *Remote, w io.Writer, q sqlRequest) (Out, error) {
 	if !q.Scope.All {
 		q.Method = scoped + q.Method
-	}
-	if q.Scope.Owner == catalog.AllMine {
-		q.Method = ofOwners + q.Method
 	}
 	return answer[Out](ctx, r, w, q)
 }

@@ -8,14 +8,11 @@ import (
 	"log/slog"
 	"net/http"
 	"reflect"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/analytics/exports"
-	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -65,7 +62,7 @@ func roundTrip(t *testing.T, scope sql.Scope) (got sql.Scope) {
 	return got
 }
 
-// For the plain names of methods, a node of 0.9.0 ignores the scope and runs the statement on all rows.
+// For the plain names of methods, a node of 0.10.0 ignores the scope and runs the statement on all rows.
 func TestStatementsWithAScopeUseOtherMethods(t *testing.T) {
 	plainOnly := handle(func(_ context.Context, in struct {
 		Method string `json:"method"`
@@ -94,29 +91,3 @@ func TestStatementsWithAScopeUseOtherMethods(t *testing.T) {
 }
 
 var someReach = catalog.Reach{Owners: []string{"acme", "orbit"}, Packages: []string{"p"}}
-
-// A node of 0.9.0 would ignore the reach.
-func TestRequestsOfSeveralOwnersUseOtherMethods(t *testing.T) {
-	previous := handle(func(_ context.Context, in struct {
-		Method string `json:"method"`
-		Kind   string `json:"kind"`
-	}, _ io.Writer,
-	) (any, error) {
-		if name := in.Method + in.Kind; !slices.Contains([]string{"totals", "top", "scoped-page", "events"}, name) {
-			return nil, unknownMethod(name)
-		}
-		return nil, nil
-	})
-	remote := &Remote{Self: "edge", Peers: newList(Peer{ID: "a", Alive: true, Analytics: true}), Caller: importNodes{"a": http.Handler(previous)}, Logger: slog.New(slog.DiscardHandler)}
-
-	_, err := remote.Totals(t.Context(), report.Query{Owner: "acme"})
-	require.NoError(t, err, "report of one owner")
-	_, err = remote.Totals(t.Context(), report.Query{Owner: catalog.AllMine, Reach: someReach})
-	require.ErrorIs(t, err, report.ErrOldNode, "report")
-	_, err = remote.Top(t.Context(), report.Query{}, report.ByOwner, 1)
-	require.ErrorContains(t, err, "doesn't support", "list of owners")
-	_, err = remote.Page(t.Context(), sql.Scope{Owner: catalog.AllMine, Reach: someReach}, "SELECT 1", 1)
-	require.ErrorContains(t, err, "doesn't support", "statement")
-	_, err = RemoteExports{Remote: remote}.Write(t.Context(), io.Discard, exports.Query{Kind: exports.Events, Owner: catalog.AllMine, Reach: someReach})
-	require.ErrorContains(t, err, "doesn't support", "export")
-}

@@ -117,7 +117,6 @@ func (c *CatchUp) Coverage(ctx context.Context) (ours Coverage, err error) {
 
 	ours.DeletesUntil = s.DeletesUntil(now)
 	ours.RetainsFrom = s.RetainsFrom(now)
-	ours.Totals = true
 	ours.Longer = c.opts.Manager.Longer(c.opts.Self)
 	ours.Expired, _ = s.ExpiredPeriods() // the database was open just now
 

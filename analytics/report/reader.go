@@ -21,9 +21,6 @@ var ErrUnreachable = errors.New("no analytics node can be reached")
 // ErrBehind is returned instead of incomplete figures while a node catches up.
 var ErrBehind = errors.New("the analytics node is still reading the events that were recorded while it was away; try again in a minute")
 
-// ErrOldNode is returned if the node that answers reports is of the previous release, and can't answer this one.
-var ErrOldNode = errors.New("a node with analytics is too old to add up several organizations; ask an operator to upgrade it, or choose one organization")
-
 // Querier runs read-only SQL on the views of the store. *store.Store and *sql.DB implement it. If
 // it is also a [Connector], reports read rollups and rows in one transaction. Otherwise, they only
 // read rows.

@@ -54,8 +54,6 @@ func Describe(err error) (status int, title, detail string) {
 		return http.StatusServiceUnavailable, notAllowed, err.Error()
 	case errors.Is(err, store.ErrUnavailable):
 		return http.StatusServiceUnavailable, "events are unavailable", err.Error()
-	case errors.Is(err, report.ErrOldNode):
-		return http.StatusServiceUnavailable, "events are unavailable", report.ErrOldNode.Error()
 	case errors.Is(err, ErrDeadline):
 		return http.StatusRequestTimeout, "the query was stopped", err.Error()
 	case errors.Is(err, ErrDisabled):

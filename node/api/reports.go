@@ -249,8 +249,6 @@ func (c *Call) reportError(err error) error {
 		return err
 	case errors.Is(err, report.ErrExpired):
 		return &Error{Status: http.StatusUnprocessableEntity, Code: "events-expired", Message: err.Error()}
-	case errors.Is(err, report.ErrOldNode):
-		return &Error{Status: http.StatusServiceUnavailable, Code: "no-figures", Message: report.ErrOldNode.Error()}
 	case errors.Is(err, report.ErrBehind):
 		return &Error{Status: http.StatusServiceUnavailable, Code: "no-figures", Message: report.ErrBehind.Error()}
 	case errors.Is(err, report.ErrMemory):

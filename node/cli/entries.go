@@ -117,17 +117,6 @@ func asKeys(fields map[string]any) map[string]any {
 			keys["installer"] = false
 		}
 	}
-
-	// Nodes of 0.9.0 don't know the key restricted, so say the same with the tokens. If restricted contradicts them, it stays, and
-	// the node refuses the request.
-	hasTokens := keys["token_hashes"] != nil || keys["access_tokens"] != nil
-	switch restricted := fmt.Sprint(keys["restricted"]); {
-	case restricted == "true" && hasTokens:
-		delete(keys, "restricted")
-	case restricted == "false" && !hasTokens:
-		delete(keys, "restricted")
-		keys["token_hashes"] = nil
-	}
 	return keys
 }
 

@@ -81,11 +81,8 @@ func (c *tokenCreateCommand) Run(ctx context.Context, env *environment) error {
 	}
 
 	limit := c.Package
-	if caller != nil {
-		made.User = caller.User // 0.9.0 doesn't send it
-		if limit == nil && caller.Token != nil && caller.Token.Package != "" {
-			limit = &caller.Token.Package // a limited token passes its limit on
-		}
+	if limit == nil && caller != nil && caller.Token != nil && caller.Token.Package != "" {
+		limit = &caller.Token.Package // a limited token passes its limit on
 	}
 	fmt.Fprint(env.stderr, describeToken(made, limit))
 

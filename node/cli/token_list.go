@@ -69,13 +69,10 @@ func (c *remote) tokensFor(ctx context.Context, caller *api.Caller) ([]wire.Know
 	if err != nil {
 		return nil, err
 	}
-	for i := range tokens {
-		tokens[i].User = caller.User // 0.9.0 doesn't send it
-	}
 
 	for _, owner := range administeredOwners(caller) {
 		limited, err := c.listTokens(ctx, ownerTokensPath(owner))
-		if err != nil && !errors.Is(err, errOtherVersion) { // 0.9.0 lacks the operation
+		if err != nil {
 			return nil, err
 		}
 		tokens = append(tokens, slices.DeleteFunc(limited, func(t wire.KnownToken) bool { return t.User == caller.User })...)

@@ -53,8 +53,6 @@ func (s *Site) writeError(w http.ResponseWriter, r *http.Request, err error) {
 	he, ok := errors.AsType[*Error](err)
 	switch {
 	case ok:
-	case errors.Is(err, report.ErrOldNode):
-		he = &Error{Status: http.StatusServiceUnavailable, Title: "A node needs an upgrade", Detail: Sentence("", report.ErrOldNode.Error()), Err: err}
 	case errors.Is(err, report.ErrBehind):
 		he = &Error{Status: http.StatusServiceUnavailable, Title: "Statistics are catching up", Detail: Sentence("", report.ErrBehind.Error()), Err: err}
 	case errors.Is(err, report.ErrUnreachable):

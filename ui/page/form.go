@@ -49,8 +49,8 @@ type Refused struct {
 // Difference is a field whose saved value isn't the one in a form.
 type Difference struct{ Label, Now, Yours string }
 
-// IsStale reports whether a submitted form was opened before its object got the given version. A form without the field "version"
-// isn't stale, because nodes of the previous release leave the field out of some forms.
+// IsStale reports whether a submitted form was opened before its object got the given version. A request without the field
+// "version" isn't stale, because it names no version to compare with.
 func IsStale(r *http.Request, version uint64) bool {
 	opened := r.PostFormValue("version")
 	return opened != "" && opened != strconv.FormatUint(version, 10)

@@ -103,8 +103,8 @@ type Subscription struct {
 // Subscriptions are secrets of the catalog, so that addresses and URLs of webhooks are encrypted.
 const secretPrefix = "notifications/"
 
-// secretPrefixes are the prefixes to read. 0.9.0 and older chose among them by the features of a subscription, and 0.9.0 reads
-// all five of users. Saving a user's subscription renames its secret to secretPrefix.
+// secretPrefixes are the prefixes to read. 0.9.0 and older chose among them by the features of a subscription. Saving
+// a user's subscription renames its secret to secretPrefix.
 var secretPrefixes = []string{catalog.OrganizationNotifications, secretPrefix, "notifications-2/", "notifications-3/", "notifications-4/", "notifications-5/"}
 
 // secret returns the secret of a user's or an organization's subscription, or nil.

@@ -224,7 +224,7 @@ func TestOtherUsersCannotUseASubscription(t *testing.T) {
 	}
 }
 
-// 0.9.0 stores subscriptions under five prefixes, and renames them again while it leads during an upgrade.
+// 0.9.0 stored subscriptions under five prefixes.
 func TestSubscriptionsOfEveryPrefixAreReadAndSaved(t *testing.T) {
 	for _, prefix := range []string{"notifications/", "notifications-2/", "notifications-3/", "notifications-4/", "notifications-5/"} {
 		w, hook := newWorld(t), newWebhook(t)
