@@ -69,7 +69,7 @@ func (n *clusterLayer) importManifest(ctx context.Context) error {
 		Manifest:   true,
 		Owner:      n.settings.ManifestOwner,
 		Users:      true,
-		Force:      true, // a node must start with any manifest
+		Consent:    effects.ConsentToAll(), // a node must start with any manifest
 		Caller:     access.Local,
 		Actor:      catalog.Actor{Kind: "node", Name: n.settings.Name, Operator: true},
 	})

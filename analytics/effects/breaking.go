@@ -14,7 +14,7 @@ import (
 // usePeriod is how long a request keeps the addresses of its package or pixel in use.
 const usePeriod = 7 * 24 * time.Hour
 
-// Breaking returns the effects for which a [Change.Refusable] change is refused: a new destination fails its trial, passwords would
+// Breaking returns the effects for which a program has to force a change: a new destination fails its check, passwords would
 // go to another registry, or a package or pixel that is in use loses an address or is deleted.
 func (l List) Breaking() List {
 	return slices.DeleteFunc(slices.Clone(l), func(e Effect) bool {
@@ -55,10 +55,10 @@ func withOtherLosers(list, reported List) List {
 // markUsed marks the effects whose losers are in use. If the statistics don't answer in time, it returns an effect that says so,
 // because a change in an emergency must not depend on them.
 func (c Change) markUsed(ctx context.Context, lists ...List) List {
-	if !c.Refusable || c.Lookups == nil {
+	if !c.Consent.refusesBreaking() || c.Lookups == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, trialTime)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 
 	since := time.Now().Add(-usePeriod)
@@ -67,7 +67,7 @@ func (c Change) markUsed(ctx context.Context, lists ...List) List {
 		key := [2]string{owner, pixelID}
 		ids, isKnown := requested[key]
 		if !isKnown {
-			c.Trial.unlock()
+			c.Destinations.unlock()
 			ids, err = c.Lookups.Packages(ctx, report.Selection{Owner: owner, PixelID: pixelID, From: since})
 			requested[key] = ids
 		}

@@ -35,7 +35,7 @@ func lostAddresses() List {
 func TestOnlyWhatHadRequestsInSevenDaysIsInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		queries := 0
-		c := Change{Refusable: true, Lookups: lookupFunc{packages: func(_ context.Context, s report.Selection) ([]string, error) {
+		c := Change{Lookups: lookupFunc{packages: func(_ context.Context, s report.Selection) ([]string, error) {
 			queries++
 			assert.Equal(t, time.Now().AddDate(0, 0, -7), s.From, "start of the period")
 			return map[string][]string{"": {"", "kite"}, "docs": {""}}[s.PixelID], nil
@@ -51,8 +51,8 @@ func TestOnlyWhatHadRequestsInSevenDaysIsInUse(t *testing.T) {
 func TestStatisticsThatHangRefuseNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		isLocked := true
-		trial := &Trial{Unlock: func() func() { isLocked = false; return nil }}
-		c := Change{Refusable: true, Trial: trial, Lookups: lookupFunc{packages: func(ctx context.Context, _ report.Selection) ([]string, error) {
+		check := &DestinationCheck{Unlock: func() func() { isLocked = false; return nil }}
+		c := Change{Destinations: check, Lookups: lookupFunc{packages: func(ctx context.Context, _ report.Selection) ([]string, error) {
 			assert.False(t, isLocked, "other changes wait too")
 			<-ctx.Done()
 			return nil, ctx.Err()
@@ -61,6 +61,6 @@ func TestStatisticsThatHangRefuseNothing(t *testing.T) {
 		list, start := lostAddresses(), time.Now()
 		assert.Len(t, c.markUsed(t.Context(), list).Only(UnknownUse), 1, "effects that say so")
 		assert.Empty(t, list.Breaking(), "breaking effects")
-		assert.Equal(t, trialTime, time.Since(start), "simulated wait")
+		assert.Equal(t, checkTimeout, time.Since(start), "simulated wait")
 	})
 }

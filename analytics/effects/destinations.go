@@ -11,12 +11,12 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// trialTime is how long a change waits for its new destinations. It leaves some of the promised three seconds for the rest.
-const trialTime = 2750 * time.Millisecond
+// checkTimeout is how long a change waits for its new destinations. It leaves some of the promised three seconds for the rest.
+const checkTimeout = 2750 * time.Millisecond
 
-// Trial tries the new destinations of one request. It runs once, even if the request has to plan its change again.
-type Trial struct {
-	tester *filecheck.Tester // nil if the trial has run, or if files aren't checked
+// DestinationCheck tries the new destinations of one request. It runs once, even if the request has to plan its change again.
+type DestinationCheck struct {
+	tester *filecheck.Tester // nil if the check has run, or if files aren't checked
 	found  List
 
 	// Unlock, if set, is called before [Of] waits for other hosts or for the statistics, and the function that it returns afterwards.
@@ -27,44 +27,46 @@ type Trial struct {
 	lock func()     // set while the caller's lock is released
 }
 
-// unlock releases the caller's lock, unless it is released. t may be nil.
-func (t *Trial) unlock() {
-	if t == nil || t.Unlock == nil {
+// unlock releases the caller's lock, unless it is released. d may be nil.
+func (d *DestinationCheck) unlock() {
+	if d == nil || d.Unlock == nil {
 		return
 	}
 
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.lock == nil {
-		t.lock = t.Unlock()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.lock == nil {
+		d.lock = d.Unlock()
 	}
 }
 
 // relock takes the caller's lock again, if it was released. All calls of unlock must have returned.
-func (t *Trial) relock() {
-	if t != nil && t.lock != nil {
-		t.lock()
-		t.lock = nil
+func (d *DestinationCheck) relock() {
+	if d != nil && d.lock != nil {
+		d.lock()
+		d.lock = nil
 	}
 }
 
-// NewTrial returns a trial. It finds nothing if tester is nil.
-func NewTrial(tester *filecheck.Tester) *Trial { return &Trial{tester: tester} }
+// NewDestinationCheck returns the check for one request. It finds nothing if tester is nil.
+func NewDestinationCheck(tester *filecheck.Tester) *DestinationCheck {
+	return &DestinationCheck{tester: tester}
+}
 
-// destinations returns an effect for each package whose new destination fails its trial, or couldn't be tried.
+// destinations returns an effect for each package whose new destination fails its check, or couldn't be tried.
 func (c Change) destinations(ctx context.Context, preview func() (*catalog.View, []catalog.Change)) List {
-	if c.Trial == nil || c.Table == nil {
+	if c.Destinations == nil || c.Table == nil {
 		return nil
 	}
-	if c.Trial.tester == nil {
-		return c.Trial.found
+	if c.Destinations.tester == nil {
+		return c.Destinations.found
 	}
 	moved := c.movedPackages()
 	if len(moved) == 0 {
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, trialTime)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 
 	view, changes := preview()
@@ -77,9 +79,9 @@ func (c Change) destinations(ctx context.Context, preview func() (*catalog.View,
 		}
 	}
 
-	c.Trial.unlock()
+	c.Destinations.unlock()
 	var broken, untried List
-	for i, outcome := range c.Trial.tester.Try(ctx, moves) {
+	for i, outcome := range c.Destinations.tester.Try(ctx, moves) {
 		p := view.Package(moves[i].PackageID)
 		switch {
 		case len(outcome.Broken) > 0:
@@ -91,8 +93,8 @@ func (c Change) destinations(ctx context.Context, preview func() (*catalog.View,
 		}
 	}
 
-	c.Trial.tester, c.Trial.found = nil, append(broken, untried...)
-	return c.Trial.found
+	c.Destinations.tester, c.Destinations.found = nil, append(broken, untried...)
+	return c.Destinations.found
 }
 
 // movedPackages returns the IDs of the existing packages whose downloads the change may send elsewhere: by a new destination, or by

@@ -1,8 +1,8 @@
 // Package effects finds the consequences of a catalog change that its author may not expect.
 //
-// The API, `tallygate apply` and the admin pages all use [Of] to find the effects. Pages first ask for a [Confirmation] if an address
-// would no longer be served, if downloads would fail at a new destination, if passwords would go to another registry, if a transfer
-// would change figures, or if a user leaves tokens or notifications behind. The other entrances refuse a change that has [List.Breaking]
+// Every change gets its effects from [Of], and is made only if its author's [Consent] covers them. Pages first ask if an address would
+// no longer be served, if downloads would fail at a new destination, if passwords would go to another registry, if a transfer would
+// change figures, or if a user leaves tokens or notifications behind. The other entrances refuse a change that has [List.Breaking]
 // effects, unless it is forced. They show all other effects as warnings.
 package effects
 
@@ -32,12 +32,13 @@ type Change struct {
 	Table   *table.Table   // the routing table for Before; nil if nothing is served yet
 	Lookups report.Lookups // may be nil
 	Orphans *OrphanSearch  // the search that chose the IDs of new objects; may be nil
-	Trial   *Trial         // may be nil
 
-	Notifications *notify.Service // may be nil
+	Destinations  *DestinationCheck // may be nil
+	Notifications *notify.Service   // may be nil
 
-	// Refusable is set unless somebody confirms or forces the change. Only then do lost addresses count as [List.Breaking].
-	Refusable bool
+	// Consent decides whether the statistics are asked which lost addresses are in use. The answer only matters to an author who
+	// neither confirms nor forces the change.
+	Consent Consent
 }
 
 // Of returns the effects of a change, beginning with the addresses that will no longer be served. It doesn't apply the change.
@@ -59,7 +60,7 @@ func Of(ctx context.Context, c Change) List {
 	lookup.Go(func() { unknownUse = c.markUsed(ctx, ended, collided, deleted) })
 	tried := c.destinations(ctx, preview)
 	lookup.Wait()
-	c.Trial.relock()
+	c.Destinations.relock()
 
 	return slices.Concat(
 		ended,

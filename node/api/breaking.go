@@ -31,9 +31,9 @@ func IsForced(query url.Values) (bool, error) {
 	return force, nil
 }
 
-// BreakingChange returns the error for a change with [effects.List.Breaking] effects.
-func BreakingChange(list effects.List) *Error {
-	breaking := list.Breaking().Limit(maxBreaking)
+// BreakingChange returns the response to a change that is refused because it would break downloads.
+func BreakingChange(refused *effects.BreakingChange) *Error {
+	breaking := refused.Effects.Limit(maxBreaking)
 	return &Error{
 		Status: http.StatusUnprocessableEntity, Code: CodeBreakingChange, Title: "the change would break downloads",
 		Message: breaking[0].Text + ". Nothing was changed; to make the change anyway, send " + ForceParam + "=true",

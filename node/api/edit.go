@@ -31,7 +31,7 @@ var editable = []catalog.Kind{catalog.KindPackage, catalog.KindPixel, catalog.Ki
 // are served here. It also claims the domains that packages name for their owner. If an object no longer has the version that its operation expects,
 // Edit briefly waits for the concurrent change to reach this node, and then refuses. The error is a [catalog.Refusal] with
 // indexes into ops, an *[effects.Unconfirmed], or the reason why the cluster can't be changed.
-func (e *Editor) Edit(ctx context.Context, id access.Identity, requestID string, confirmed effects.Confirmation, ops ...catalog.Op) (effects.List, error) {
+func (e *Editor) Edit(ctx context.Context, id access.Identity, requestID string, consent effects.Consent, ops ...catalog.Op) (effects.List, error) {
 	view := e.api.opts.Catalog.View()
 	orphans := effects.NewOrphanSearch(ctx, e.api.opts.Lookups, id.Actor(requestID))
 	cmd, from, err := e.command(view, id, requestID, ops, orphans.Find)
@@ -44,9 +44,9 @@ func (e *Editor) Edit(ctx context.Context, id access.Identity, requestID string,
 
 	found := effects.Of(ctx, effects.Change{
 		Command: cmd, Caller: id, Before: view, Table: e.api.table(), Lookups: e.api.opts.Lookups, Orphans: orphans,
-		Trial: effects.NewTrial(e.api.opts.Tester),
+		Destinations: effects.NewDestinationCheck(e.api.opts.Tester), Consent: consent,
 	})
-	if err := confirmed.Check(found); err != nil {
+	if err := consent.Check(found); err != nil {
 		return nil, err
 	}
 	return found, e.propose(ctx, cmd, from)

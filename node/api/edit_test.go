@@ -95,7 +95,7 @@ func TestEditPermissions(t *testing.T) {
 			if err := editor.Refused(id, op); firstCode(err) != tt.want {
 				t.Errorf("Refused: %v, want %q", err, tt.want)
 			}
-			if err := editWith(t, editor, id, "request", effects.Confirmation{All: true}, op); firstCode(err) != tt.want {
+			if err := editWith(t, editor, id, "request", effects.ConsentToAll(), op); firstCode(err) != tt.want {
 				t.Errorf("Edit: %v, want %q", err, tt.want)
 			}
 		})
@@ -117,7 +117,7 @@ func changed(id string, edit func(*catalog.Package)) func(*catalog.View) catalog
 func TestEditClaimsNewDomains(t *testing.T) {
 	env := newTestEnv(t)
 	editor := NewEditor(env.api.opts)
-	require.NoError(t, editWith(t, editor, env.signIn("bob"), "request", effects.Confirmation{}, catalog.Op{Package: filePackage("acme", "new.acme.dev", "get.acme.dev")}))
+	require.NoError(t, editWith(t, editor, env.signIn("bob"), "request", effects.ConsentTo(""), catalog.Op{Package: filePackage("acme", "new.acme.dev", "get.acme.dev")}))
 	c := env.catalog.View().Claim("acme", "new.acme.dev")
 	require.NotNil(t, c, "claim of new.acme.dev")
 	assert.Equal(t, catalog.Pending, c.State, "state of the claim")
@@ -125,7 +125,7 @@ func TestEditClaimsNewDomains(t *testing.T) {
 
 	taken := filePackage("acme", "get.globex.dev")
 	taken.ID, taken.Name = "other", "other"
-	err := editWith(t, editor, env.signIn("bob"), "", effects.Confirmation{}, catalog.Op{Package: taken})
+	err := editWith(t, editor, env.signIn("bob"), "", effects.ConsentTo(""), catalog.Op{Package: taken})
 	var refusal catalog.Refusal
 	require.ErrorAs(t, err, &refusal, "domain of another owner")
 	assert.Equal(t, "domains[0].name", refusal[0].Field, "refused field")
@@ -164,8 +164,8 @@ func TestConflictingEditChangesNothing(t *testing.T) {
 		}
 		return ops
 	}
-	require.NoError(t, editWith(t, editor, env.signIn("ann"), "", effects.Confirmation{}, edit("https://one.example")[1]))
-	err := editWith(t, editor, env.signIn("bob"), "", effects.Confirmation{}, edit("https://two.example")...)
+	require.NoError(t, editWith(t, editor, env.signIn("ann"), "", effects.ConsentTo(""), edit("https://one.example")[1]))
+	err := editWith(t, editor, env.signIn("bob"), "", effects.ConsentTo(""), edit("https://two.example")...)
 	require.Equal(t, string(catalog.CodeVersionMismatch), firstCode(err), "code of the error %v", err)
 
 	now := env.catalog.View()
@@ -218,7 +218,7 @@ func TestOrganizationsPerUserAreLimited(t *testing.T) {
 func TestEditCreatesDeletedObjectsWithTheirFormerID(t *testing.T) {
 	env := newTestEnv(t)
 	env.apply(deleted(catalog.KindPackage, "npm")(nil), deleted(catalog.KindPixel, "pixel2")(nil))
-	require.NoError(t, editWith(t, NewEditor(env.api.opts), env.signIn("bob"), "", effects.Confirmation{},
+	require.NoError(t, editWith(t, NewEditor(env.api.opts), env.signIn("bob"), "", effects.ConsentTo(""),
 		catalog.Op{Package: &catalog.Package{ID: "p", Owner: "acme", Name: "@acme/ui", Type: catalog.NPM}},
 		catalog.Op{Pixel: &catalog.Pixel{ID: "x", Owner: "acme", Name: "blog"}}))
 	view := env.catalog.View()
@@ -238,7 +238,7 @@ func TestEditClaimsEachDomainOnce(t *testing.T) {
 				env := newTestEnv(t)
 				bob := env.signIn("bob")
 				for _, ops := range edits {
-					require.NoError(t, editWith(t, NewEditor(env.api.opts), bob, "", effects.Confirmation{All: true}, ops...))
+					require.NoError(t, editWith(t, NewEditor(env.api.opts), bob, "", effects.ConsentToAll(), ops...))
 					claim := env.catalog.View().Claim("acme", name)
 					require.NotNil(t, claim, "claim of %s", name)
 					if first.Domain != nil {
@@ -263,7 +263,7 @@ func TestEditsThatEndDownloadsAreShownAndNeedAConfirmation(t *testing.T) {
 	}
 
 	var unconfirmed *effects.Unconfirmed
-	err := editWith(t, editor, bob, "", effects.Confirmation{}, ending)
+	err := editWith(t, editor, bob, "", effects.ConsentTo(""), ending)
 	require.ErrorAs(t, err, &unconfirmed, "edit without a confirmation")
 	assert.Len(t, env.catalog.View().Package("file").Domains, 2, "domains after the unconfirmed edit")
 
@@ -274,8 +274,8 @@ func TestEditsThatEndDownloadsAreShownAndNeedAConfirmation(t *testing.T) {
 }
 
 // editWith makes an edit, and ignores its effects.
-func editWith(t *testing.T, e *Editor, id access.Identity, requestID string, confirmed effects.Confirmation, ops ...catalog.Op) error {
+func editWith(t *testing.T, e *Editor, id access.Identity, requestID string, consent effects.Consent, ops ...catalog.Op) error {
 	t.Helper()
-	_, err := e.Edit(t.Context(), id, requestID, confirmed, ops...)
+	_, err := e.Edit(t.Context(), id, requestID, consent, ops...)
 	return err
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"net/http"
 
 	"github.com/tallygate/tallygate/analytics/effects"
@@ -29,30 +30,51 @@ func (c *Call) Effects(before *catalog.View, cmd *catalog.Command) (effects.List
 		return nil, nil
 	}
 
-	if c.trial == nil {
-		c.trial = effects.NewTrial(c.api.opts.Tester)
+	if c.destinations == nil {
+		c.destinations = effects.NewDestinationCheck(c.api.opts.Tester)
 	}
 
-	force, err := IsForced(c.URL.Query())
+	consent, err := c.consent(cmd.Ops)
 	if err != nil {
 		return nil, err
 	}
-	guard := effects.GuardOf(c.Context())
-	deletesNamedObject := c.Method == http.MethodDelete || len(cmd.Ops) == 1 && cmd.Ops[0].Delete != nil
-	refusable := guard == nil && !force && !deletesNamedObject
 
 	list := effects.Of(c.Context(), effects.Change{
 		Command: cmd, Caller: c.Caller, Before: before, Table: c.api.table(), Lookups: c.api.opts.Lookups, Orphans: c.orphanSearch,
-		Trial: c.trial, Notifications: c.api.opts.Notifications, Refusable: refusable,
+		Destinations: c.destinations, Notifications: c.api.opts.Notifications, Consent: consent,
 	})
+	return list, c.explainConsent(consent.Check(list))
+}
 
-	switch {
-	case guard != nil && !guard.Allows(list):
-		return nil, &Error{Status: http.StatusConflict, Message: "the change needs a confirmation"}
-	case refusable && len(list.Breaking()) > 0:
-		return nil, BreakingChange(list)
+// consent returns which effects of some operations the caller accepts.
+func (c *Call) consent(ops []catalog.Op) (effects.Consent, error) {
+	force, err := IsForced(c.URL.Query())
+	if err != nil {
+		return effects.Consent{}, err
 	}
-	return list, nil
+
+	prompt := effects.PromptOf(c.Context())
+	deletesNamedObject := c.Method == http.MethodDelete || len(ops) == 1 && ops[0].Delete != nil
+	switch {
+	case prompt != nil:
+		return prompt.Consent, nil
+	case force || deletesNamedObject:
+		return effects.ConsentToAll(), nil
+	}
+	return effects.Consent{}, nil
+}
+
+// explainConsent converts an error of [effects.Consent.Check] to the response, and hands a question to the page that has to ask it.
+// It returns other errors as they are.
+func (c *Call) explainConsent(err error) error {
+	if breaking, ok := errors.AsType[*effects.BreakingChange](err); ok {
+		return BreakingChange(breaking)
+	}
+	if question, ok := errors.AsType[*effects.Unconfirmed](err); ok {
+		effects.PromptOf(c.Context()).Question = question // only a prompt's consent leads to a question
+		return &Error{Status: http.StatusConflict, Message: "the change needs a confirmation"}
+	}
+	return err
 }
 
 // WarnOf adds effects to the header of the response.

@@ -170,7 +170,7 @@ func TestPackagesOfOperatorsContinueRestoredCounts(t *testing.T) {
 	env.as("root", "POST", acme, `{"type":"npm","name":"e"}`).expect(t, 201, "!lost").warns(t, "lost-e1", "lost-e2")
 
 	form := catalog.Op{Package: &catalog.Package{ID: "new", Owner: "acme", Name: "c", Type: catalog.NPM}}
-	require.NoError(t, editWith(t, NewEditor(env.api.opts), env.signIn("root"), "", effects.Confirmation{}, form))
+	require.NoError(t, editWith(t, NewEditor(env.api.opts), env.signIn("root"), "", effects.ConsentTo(""), form))
 	env.as("root", "GET", acme+"/lost-c", "").expect(t, 200)
 
 	env.api.opts.Lookups = storedRows{err: report.ErrUnreachable}

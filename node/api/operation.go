@@ -171,7 +171,7 @@ type Call struct {
 
 	// These are nil until they are needed.
 	orphanSearch *effects.OrphanSearch
-	trial        *effects.Trial
+	destinations *effects.DestinationCheck
 	former       []*catalog.Package
 	countingFor  *catalog.Package
 	counting     map[string]string // of the routes of countingFor

@@ -50,7 +50,7 @@ func TestPasswordsReachOnlyTheirRegistry(t *testing.T) {
 			view, cmd := env.catalog.View(), &catalog.Command{Actor: catalog.Actor{Kind: "local", Operator: true}, Ops: c.ops, Time: env.api.opts.Now()}
 
 			assert.Equal(t, c.isRefused, len(publish.Checker{}.Check(view, cmd)) > 0, "refused")
-			breaking := effects.Of(t.Context(), effects.Change{Command: cmd, Before: view, Refusable: true}).Breaking()
+			breaking := effects.Of(t.Context(), effects.Change{Command: cmd, Before: view}).Breaking()
 			assert.Equal(t, c.needsForce, len(breaking) == 1, "needs force: %v", breaking.Texts())
 		})
 	}

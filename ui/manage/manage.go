@@ -78,7 +78,7 @@ type Editor interface {
 	// [page.Site.Ask] because it checks versions and supports all fields. Refused changes return a
 	// catalog.Refusal, and those that the user has to confirm first an error for [page.QuestionOf].
 	// Any other error means that the cluster can't be changed at the moment.
-	Edit(ctx context.Context, id access.Identity, requestID string, confirmed effects.Confirmation, ops ...catalog.Op) (effects.List, error)
+	Edit(ctx context.Context, id access.Identity, requestID string, consent effects.Consent, ops ...catalog.Op) (effects.List, error)
 
 	// Refused returns the refusal that Edit would return, without changing anything.
 	Refused(id access.Identity, ops ...catalog.Op) error
@@ -146,13 +146,13 @@ func (s *handler) change(r *http.Request, ops ...catalog.Op) error {
 	return err
 }
 
-func (s *handler) changeConfirmed(r *http.Request, confirmed effects.Confirmation, ops ...catalog.Op) (effects.List, error) {
+func (s *handler) changeConfirmed(r *http.Request, consent effects.Consent, ops ...catalog.Op) (effects.List, error) {
 	if err := page.Outdated(r); err != nil {
 		return nil, err
 	}
 
 	id, _ := s.Access.Session(s.Session(r))
-	return s.opts.Editor.Edit(r.Context(), id, catalog.NewID(), confirmed, ops...)
+	return s.opts.Editor.Edit(r.Context(), id, catalog.NewID(), consent, ops...)
 }
 
 // maxMaintained is the size limit of package forms in bytes. A package can have thousands of

@@ -508,7 +508,7 @@ func (s *handler) deletePackage(w http.ResponseWriter, r *http.Request, user *ca
 	}
 
 	version, _ := strconv.ParseUint(r.PostFormValue("version"), 10, 64)
-	_, err = s.changeConfirmed(r, effects.Confirmation{All: true}, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: p.ID}, IfVersion: &version})
+	_, err = s.changeConfirmed(r, effects.ConsentToAll(), catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: p.ID}, IfVersion: &version})
 	if err == nil {
 		return page.SeeOther(w, r, display.URL("/", [][2]string{{"owner", p.Owner}, {"deleted", display.PackageName(p)}}))
 	}

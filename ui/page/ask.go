@@ -85,15 +85,15 @@ func (s *Site) call(w http.ResponseWriter, r *http.Request, method, path string,
 		}
 	}
 
-	guard := &effects.Guard{Confirmation: Confirmed(r)}
-	request, err := http.NewRequestWithContext(effects.WithGuard(r.Context(), guard), method, "http://node"+path, &body)
+	prompt := &effects.Prompt{Consent: Confirmed(r)}
+	request, err := http.NewRequestWithContext(effects.WithPrompt(r.Context(), prompt), method, "http://node"+path, &body)
 	if err != nil {
 		return err
 	}
 	request.Header.Set("Content-Type", "application/json")
 
 	s.API(s.Session(r)).ServeHTTP(w, request)
-	return guard.Err
+	return prompt.Question
 }
 
 // bufferedResponse is an [http.ResponseWriter] that keeps the response in memory.

@@ -22,8 +22,8 @@ const passwordField = "current"
 const MaxEffects = 10
 
 // Confirmed returns what the user has confirmed with a form, which must have been parsed.
-func Confirmed(r *http.Request) effects.Confirmation {
-	return effects.Confirmation{Digest: r.PostForm.Get(confirmationField)}
+func Confirmed(r *http.Request) effects.Consent {
+	return effects.ConsentTo(r.PostForm.Get(confirmationField))
 }
 
 // Question asks whether a change should be made despite its effects.

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -58,8 +59,8 @@ type ApplyOptions struct {
 	// Notifications are named if their user leaves. It may be nil.
 	Notifications *notify.Service
 
-	// Trial tries new destinations. It may be nil.
-	Trial *effects.Trial
+	// Destinations tries new destinations. It may be nil.
+	Destinations *effects.DestinationCheck
 
 	Name     string // of the file, for messages
 	Data     []byte
@@ -68,7 +69,7 @@ type ApplyOptions struct {
 	Owner    string          // default for entries
 	Prune    bool
 	DryRun   bool
-	Force    bool // apply the file even if it breaks downloads
+	Consent  effects.Consent
 	Actor    catalog.Actor
 	Caller   access.Identity // warnings name only the packages and exclusions that this caller may see
 	Now      time.Time       // zero: now
@@ -196,18 +197,19 @@ func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, option
 
 	change := effects.Change{
 		Command: &catalog.Command{Time: options.Now, Actor: o.Actor, Ops: plan.Completed()},
-		Caller:  o.Caller, Before: view, Lookups: o.Lookups, Orphans: orphans, Trial: o.Trial, Notifications: o.Notifications, Refusable: !o.Force,
+		Caller:  o.Caller, Before: view, Lookups: o.Lookups, Orphans: orphans, Destinations: o.Destinations, Notifications: o.Notifications, Consent: o.Consent,
 	}
 	if o.Table != nil {
 		change.Table = o.Table()
 	}
 	found := effects.Of(ctx, change)
-	applied := &Applied{Plan: plan, Version: view.Version(), Effects: shortened(found), NeedsForce: !o.Force && len(found.Breaking()) > 0}
+	breaking, needsForce := errors.AsType[*effects.BreakingChange](o.Consent.Check(found))
+	applied := &Applied{Plan: plan, Version: view.Version(), Effects: shortened(found), NeedsForce: needsForce}
 	switch {
 	case o.DryRun:
 		return applied, 0, nil
 	case applied.NeedsForce:
-		return nil, 0, withDeletions(api.BreakingChange(found), plan)
+		return nil, 0, withDeletions(api.BreakingChange(breaking), plan)
 	}
 
 	done := 0
@@ -303,8 +305,13 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		return c.Context().Err()
 	}
 
-	trial := effects.NewTrial(a.opts.Tester)
-	trial.Unlock = func() func() {
+	var consent effects.Consent
+	if flags[api.ForceParam] {
+		consent = effects.ConsentToAll()
+	}
+
+	destinations := effects.NewDestinationCheck(a.opts.Tester)
+	destinations.Unlock = func() func() {
 		<-a.applying
 		return func() { a.applying <- struct{}{} }
 	}
@@ -313,7 +320,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, Lookups: a.opts.Lookups, Notifications: a.opts.Notifications,
 		Table: a.opts.Routes.Table, Caller: c.Caller, Name: q.Get("name"), Data: data, Files: files, Manifest: format == "manifest", Owner: q.Get("owner"),
 		Prune: flags["prune"], DryRun: c.DryRun, Users: c.DryRun || mayApplyUsers(c.Caller), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
-		Trial: trial, Force: flags[api.ForceParam],
+		Destinations: destinations, Consent: consent,
 		Administers: func(p *catalog.Package) bool {
 			return c.Caller.PackageRole(a.opts.Catalog.View(), p).Includes(catalog.RoleAdmin)
 		},
