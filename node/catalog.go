@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api/admin"
+	"github.com/tallygate/tallygate/node/change"
 )
 
 // awaitCatalog waits until requests are routed by the catalog. On a single node, this includes the file of
@@ -60,18 +61,16 @@ func (n *clusterLayer) importManifest(ctx context.Context) error {
 		return err
 	}
 
-	applied, err := admin.Apply(ctx, admin.ApplyOptions{
-		Catalog:    n.cluster,
-		BaseDomain: n.settings.BaseDomain,
-		Table:      n.publisher.Table,
-		Name:       filepath.Base(path),
-		Data:       data,
-		Manifest:   true,
-		Owner:      n.settings.ManifestOwner,
-		Users:      true,
-		Consent:    effects.ConsentToAll(), // a node must start with any manifest
-		Caller:     access.Local,
-		Actor:      catalog.Actor{Kind: "node", Name: n.settings.Name, Operator: true},
+	changes := change.Service{Catalog: n.cluster, BaseDomain: n.settings.BaseDomain, Table: n.publisher.Table}
+	applied, err := admin.Apply(ctx, changes, admin.ApplyOptions{
+		Name:     filepath.Base(path),
+		Data:     data,
+		Manifest: true,
+		Owner:    n.settings.ManifestOwner,
+		Users:    true,
+		Consent:  effects.ConsentToAll(), // a node must start with any manifest
+		Caller:   access.Local,
+		Actor:    catalog.Actor{Kind: "node", Name: n.settings.Name, Operator: true},
 	})
 	if err != nil {
 		return fmt.Errorf("import %s: %w", path, err)

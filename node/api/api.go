@@ -27,6 +27,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/member"
+	"github.com/tallygate/tallygate/node/change"
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases/refresh"
@@ -37,7 +38,7 @@ import (
 
 // Options configure an [API].
 type Options struct {
-	Catalog access.Catalog
+	Catalog change.Catalog
 
 	// CatchUp waits until Catalog contains all changes that the cluster has confirmed, or returns an error. If CatchUp is nil,
 	// Catalog is assumed to be up to date.
@@ -46,8 +47,7 @@ type Options struct {
 	// Identify returns the sender of a request, or the zero value if it is anonymous.
 	Identify func(*http.Request) access.Identity
 
-	// Check returns errors for the parts of a command that the catalog accepts but this node
-	// can't serve. It gets the catalog before the command. It may be nil.
+	// Check is [change.Service.Check]. It may be nil.
 	Check func(*catalog.View, *catalog.Command) []*catalog.Error
 
 	// Table returns the routing table, or nil before the first one. If Table is nil, no URL can be explained.
@@ -121,6 +121,13 @@ type Options struct {
 
 	Logger *slog.Logger
 	Now    func() time.Time // nil: time.Now
+}
+
+// Changes returns the service that changes the catalog with these options.
+func (o *Options) Changes() *change.Service {
+	return &change.Service{
+		Catalog: o.Catalog, BaseDomain: o.BaseDomain, Check: o.Check, Table: o.Table, Lookups: o.Lookups, Notifications: o.Notifications,
+	}
 }
 
 // API serves the operations. It is safe for concurrent use.

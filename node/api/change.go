@@ -1,15 +1,14 @@
 package api
 
 import (
-	"context"
+	"errors"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/tallygate/tallygate/analytics/effects"
 	"github.com/tallygate/tallygate/cluster/catalog"
-	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/node/change"
 )
 
 // etag returns the ETag for a version of an object.
@@ -81,10 +80,6 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 		if !conflicts {
 			return err
 		}
-
-		if err := a.await(ctx, main); err != nil {
-			return err
-		}
 		if expected != nil || attempt == retries {
 			return c.conflict(main, show)
 		}
@@ -94,36 +89,73 @@ func (c *Call) change(show func() any, ops func() ([]catalog.Op, error)) error {
 // tryChange proposes operations once, and adds the warnings about their effects to the response. The result "conflicts" is true
 // if an object's version differs from the version that its operation expects.
 func (c *Call) tryChange(ops []catalog.Op) (conflicts bool, err error) {
-	a, before := c.api, c.view
-
-	complete, _, errs := catalog.Transfers(before, ops)
-	if len(errs) > 0 {
-		return false, refused(c.op, errs)
-	}
-	cmd := catalog.NewCommand(a.opts.Now(), c.Actor(), complete...)
-	if errs := a.rejectionErrors(before, cmd); errs != nil {
-		return false, refused(c.op, errs)
-	}
-
-	found, err := c.Effects(before, cmd)
-	if err != nil {
-		return false, err
-	}
-
-	result, err := a.opts.Catalog.Propose(c.Context(), cmd)
-	if err != nil {
-		return false, err
-	}
-	if slices.ContainsFunc(result.Errors, func(e *catalog.Error) bool { return e.Code == catalog.CodeVersionMismatch }) {
+	done, err := c.Commit(c.view, "", ops...)
+	refusal, isRefused := errors.AsType[catalog.Refusal](err)
+	switch {
+	case change.IsConflict(refusal):
 		return true, nil
-	}
-	if len(result.Errors) > 0 {
-		return false, refused(c.op, result.Errors)
+	case isRefused:
+		return false, refused(c.op, refusal)
+	case err != nil:
+		return false, err
 	}
 
-	c.view = a.opts.Catalog.View()
-	c.WarnOf(found)
+	c.view = c.api.opts.Catalog.View()
+	c.WarnOf(done.Effects)
 	return false, nil
+}
+
+// Committed is a change that was made.
+type Committed struct {
+	Effects effects.List
+	Version uint64 // of the catalog that contains the change
+}
+
+// Commit prepares operations on a view, and commits them with the caller's consent. commandID is [change.Request.CommandID], and may
+// be empty. If the operations are invalid, the error is a [catalog.Refusal], which each operation reports in its own form.
+func (c *Call) Commit(view *catalog.View, commandID string, ops ...catalog.Op) (Committed, error) {
+	plan, err := c.prepare(view, commandID, ops)
+	if err != nil {
+		return Committed{}, err
+	}
+
+	result, err := c.api.opts.Changes().Commit(c.Context(), plan)
+	if err != nil {
+		return Committed{}, c.explainConsent(err)
+	}
+	return Committed{plan.Effects, result.Version}, nil
+}
+
+// Effects is for an operation that has another service make its change. It returns the effects of equivalent operations, or an
+// error if the caller hasn't consented to them. Invalid operations have no effects, because that service reports their errors.
+func (c *Call) Effects(view *catalog.View, ops ...catalog.Op) (effects.List, error) {
+	plan, err := c.prepare(view, "", ops)
+	if errors.As(err, new(catalog.Refusal)) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return plan.Effects, c.explainConsent(plan.CheckConsent())
+}
+
+// prepare plans operations on behalf of the caller.
+func (c *Call) prepare(view *catalog.View, commandID string, ops []catalog.Op) (*change.Plan, error) {
+	consent, err := c.consent(ops)
+	if err != nil {
+		return nil, err
+	}
+
+	opts := &c.api.opts
+	if c.destinations == nil {
+		c.destinations = effects.NewDestinationCheck(opts.Tester)
+	}
+
+	request := change.Request{
+		Caller: c.Caller, Actor: c.Actor(), Now: opts.Now(), Consent: consent,
+		Orphans: c.orphanSearch, Destinations: c.destinations, CommandID: commandID,
+	}
+	return opts.Changes().Prepare(c.Context(), request, view, ops...)
 }
 
 // conflict returns the error for an operation whose object somebody else has changed or deleted.
@@ -147,50 +179,6 @@ func (c *Call) Warn(texts ...string) {
 	}
 }
 
-// CheckServable returns an error for each change that is valid in the catalog but can't be served.
-func (a *API) CheckServable(view *catalog.View, cmd *catalog.Command) []*catalog.Error {
-	errs := catalog.CheckReserved(view, cmd, a.opts.BaseDomain)
-	if a.opts.Check != nil {
-		errs = append(errs, a.opts.Check(view, cmd)...)
-	}
-	return errs
-}
-
-// WithoutRepeats returns the errors in unserved (what the gateway can't serve) without the redundant ones. It drops an error
-// about a route if known (the catalog's errors) already rejects that route. It drops errors about domain claims if unserved also
-// rejects another kind of object, because that object's error is more useful.
-func WithoutRepeats(unserved, known []*catalog.Error) []*catalog.Error {
-	claimsOnly := !slices.ContainsFunc(unserved, func(e *catalog.Error) bool { return e.Kind != catalog.KindDomain })
-	return slices.DeleteFunc(slices.Clone(unserved), func(e *catalog.Error) bool {
-		route := routeOf(e.Field)
-		return e.Kind == catalog.KindDomain && !claimsOnly ||
-			route != "" && slices.ContainsFunc(known, func(k *catalog.Error) bool { return k.Op == e.Op && routeOf(k.Field) == route })
-	})
-}
-
-// rejectionErrors returns nil if the gateway can serve a command. Otherwise, it returns the reasons, together with the catalog's
-// validation errors.
-func (a *API) rejectionErrors(view *catalog.View, cmd *catalog.Command) []*catalog.Error {
-	unserved := a.CheckServable(view, cmd)
-	if len(unserved) == 0 {
-		return nil
-	}
-	known := catalog.Validate(view, cmd)
-	if slices.ContainsFunc(known, func(e *catalog.Error) bool { return e.Code == catalog.CodeForbidden }) {
-		return known // the errors in unserved may name packages that the caller can't see
-	}
-	return append(known, WithoutRepeats(unserved, known)...)
-}
-
-// routeOf returns the route to which a field belongs, such as "routes[1]", or "".
-func routeOf(field string) string {
-	route, _, found := strings.Cut(field, ".")
-	if !found || !strings.HasPrefix(route, "routes[") {
-		return ""
-	}
-	return route
-}
-
 // mainOf returns the operation on the object that the request is about.
 func mainOf(ops []catalog.Op) *catalog.Op {
 	for i := range ops {
@@ -210,13 +198,4 @@ func metaOf(view *catalog.View, op *catalog.Op) *catalog.Meta {
 	}
 	_, meta := catalog.RefOf(object)
 	return meta
-}
-
-// await waits up to two seconds for this node to receive the concurrent change that made the leader reject an operation.
-func (a *API) await(ctx context.Context, rejected *catalog.Op) error {
-	deadline := time.Now().Add(2 * time.Second)
-	return loop.Until(ctx, 5*time.Millisecond, func() bool {
-		meta := metaOf(a.opts.Catalog.View(), rejected)
-		return meta == nil || rejected.IfVersion == nil || meta.Version != *rejected.IfVersion || time.Now().After(deadline)
-	})
 }

@@ -91,6 +91,29 @@ func TestChangeIsRetriedIfTheNodeIsBehind(t *testing.T) {
 	assert.Equal(t, "/dl/{version} /first /second", paths(env.catalog.View()), "routes")
 }
 
+// The node can't find the effects of a change that it holds to be invalid, so nobody could consent to them.
+func TestAChangeThatOnlyTheLeaderWouldAcceptIsRefused(t *testing.T) {
+	env := newTestEnv(t)
+	behind := &lagging{local: env.catalog.(local), stale: env.catalog.View()}
+	env.as("ann", "DELETE", acme+"/file2", "").expect(t, 204)
+
+	env.api.opts.Catalog = behind
+	env.as("ann", "PUT", acme+"/file", `{"name":"second"}`).expect(t, 422)
+	assert.Equal(t, "rocket", env.catalog.View().Package("file").Name, "name of the package")
+}
+
+func TestAnOutdatedVersionIsReportedBeforeOtherErrors(t *testing.T) {
+	env := newTestEnv(t)
+	tag := env.as("ann", "GET", acme+"/file", "").Header().Get("ETag")
+	env.as("ann", "POST", acme+"/file/routes", `{"incoming_path":"/first"}`).expect(t, 201)
+
+	for _, path := range []string{"rejected-by-the-catalog", "/rejected/by/the/gateway/{v}/{+v}"} {
+		body := `{"incoming_path":"` + path + `"}`
+		env.as("ann", "PUT", acme+"/file/routes/route", body).expect(t, 422)
+		env.as("ann", "PUT", acme+"/file/routes/route", body, "If-Match", tag).expect(t, 409)
+	}
+}
+
 func paths(v *catalog.View) string {
 	var list []string
 	for _, r := range v.Package("file").Routes {

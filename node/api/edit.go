@@ -9,19 +9,20 @@ import (
 	"github.com/tallygate/tallygate/analytics/effects"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/change"
 )
 
 // Editor changes the catalog for pages, with the API's rules for permissions, validation and
 // the audit log. An operation of the API changes one object and only the fields that its
 // callers know; an edit contains whole objects, and can change several at once.
-type Editor struct{ api *API }
+type Editor struct{ opts Options }
 
 // NewEditor returns an editor. Of the options, it uses Catalog, Check, Table, Lookups, Tester, BaseDomain and Now.
 func NewEditor(opts Options) *Editor {
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
-	return &Editor{&API{opts: opts}}
+	return &Editor{opts}
 }
 
 // editable lists the kinds of objects that pages may change.
@@ -32,88 +33,66 @@ var editable = []catalog.Kind{catalog.KindPackage, catalog.KindPixel, catalog.Ki
 // Edit briefly waits for the concurrent change to reach this node, and then refuses. The error is a [catalog.Refusal] with
 // indexes into ops, an *[effects.Unconfirmed], or the reason why the cluster can't be changed.
 func (e *Editor) Edit(ctx context.Context, id access.Identity, requestID string, consent effects.Consent, ops ...catalog.Op) (effects.List, error) {
-	view := e.api.opts.Catalog.View()
-	orphans := effects.NewOrphanSearch(ctx, e.api.opts.Lookups, id.Actor(requestID))
-	cmd, from, err := e.command(view, id, requestID, ops, orphans.Find)
+	view := e.opts.Catalog.View()
+	request := e.request(view, id, requestID)
+	request.Consent = consent
+	request.Orphans = effects.NewOrphanSearch(ctx, e.opts.Lookups, request.Actor)
+	request.Destinations = effects.NewDestinationCheck(e.opts.Tester)
+
+	ops, err := admitEdit(view, id, ops, request.Orphans.Find)
 	if err != nil {
 		return nil, err
 	}
-	if err := e.validate(view, cmd, from); err != nil {
+
+	changes := e.opts.Changes()
+	plan, err := changes.Prepare(ctx, request, view, ops...)
+	if err != nil {
 		return nil, err
 	}
-
-	found := effects.Of(ctx, effects.Change{
-		Command: cmd, Caller: id, Before: view, Table: e.api.table(), Lookups: e.api.opts.Lookups, Orphans: orphans,
-		Destinations: effects.NewDestinationCheck(e.api.opts.Tester), Consent: consent,
-	})
-	if err := consent.Check(found); err != nil {
+	if _, err := changes.Commit(ctx, plan); err != nil {
 		return nil, err
 	}
-	return found, e.propose(ctx, cmd, from)
-}
-
-// propose applies the command of an edit.
-func (e *Editor) propose(ctx context.Context, cmd *catalog.Command, from []int) error {
-	result, err := e.api.opts.Catalog.Propose(ctx, cmd)
-	if err != nil || len(result.Errors) == 0 {
-		return err
-	}
-	for _, refused := range result.Errors {
-		if refused.Code != catalog.CodeVersionMismatch || refused.Op >= len(cmd.Ops) {
-			continue
-		}
-		if err := e.api.await(ctx, &cmd.Ops[refused.Op]); err != nil {
-			return err
-		}
-	}
-	return refusal(result.Errors, from)
+	return plan.Effects, nil
 }
 
 // Refused returns the refusal that Edit would return for ops, without applying them.
 func (e *Editor) Refused(id access.Identity, ops ...catalog.Op) error {
-	view := e.api.opts.Catalog.View()
-	cmd, from, err := e.command(view, id, "", ops, nil)
+	view := e.opts.Catalog.View()
+	ops, err := admitEdit(view, id, ops, nil)
 	if err != nil {
 		return err
 	}
-	return e.validate(view, cmd, from)
-}
-
-// validate returns the refusal of a command, or nil.
-func (e *Editor) validate(view *catalog.View, cmd *catalog.Command, from []int) error {
-	errs := e.api.rejectionErrors(view, cmd)
-	if errs == nil {
-		errs = catalog.Validate(view, cmd)
-	}
-	if len(errs) == 0 {
-		return nil
-	}
-	return refusal(errs, from)
+	return e.opts.Changes().Validate(e.request(view, id, ""), view, ops...)
 }
 
 // Preview returns the effects that [effects.Preview] predicts for an edit. It returns nil if Edit would refuse ops.
 func (e *Editor) Preview(id access.Identity, ops ...catalog.Op) effects.List {
-	view := e.api.opts.Catalog.View()
-	cmd, _, err := e.command(view, id, "", ops, nil)
+	view := e.opts.Catalog.View()
+	ops, err := admitEdit(view, id, ops, nil)
 	if err != nil {
 		return nil
 	}
 
-	ended := effects.Preview(effects.Change{Command: cmd, Caller: id, Before: view, Table: e.api.table()})
-	if len(ended) == 0 || e.Refused(id, ops...) != nil {
-		return nil
-	}
-	return ended
+	list, _ := e.opts.Changes().Preview(e.request(view, id, ""), view, ops...) // Refused reports the error
+	return list
 }
 
-// command builds the command for an edit. from[i] is the index in ops from which the command's i-th operation comes, or -1 if
-// that operation is an automatically added domain claim.
-func (e *Editor) command(view *catalog.View, id access.Identity, requestID string, ops []catalog.Op, orphans func() []catalog.Orphan) (cmd *catalog.Command, from []int, err error) {
+// request returns the part of a request that all methods of the editor need.
+func (e *Editor) request(view *catalog.View, id access.Identity, requestID string) change.Request {
+	return change.Request{
+		Caller: id, Actor: id.Actor(requestID), Now: e.opts.Now(),
+		Claims: func(ops []catalog.Op) []catalog.Op { return claimsFor(view, id, ops) },
+	}
+}
+
+// admitEdit refuses the operations that the identity may not make. Otherwise, it returns a copy with what a form doesn't know: the
+// state of a new claim, and the former ID of an object that is created again.
+func admitEdit(view *catalog.View, id access.Identity, ops []catalog.Op, orphans func() []catalog.Orphan) ([]catalog.Op, error) {
 	ops = slices.Clone(ops)
 	for i := range ops {
 		if refused := permitted(view, id, &ops[i]); refused != nil {
 			refused.Op = i
-			return nil, nil, catalog.Refusal{refused}
+			return nil, catalog.Refusal{refused}
 		}
 		if d := ops[i].Domain; d != nil && d.State == "" {
 			// A new claim starts in the same state as a claim made through the API.
@@ -123,12 +102,7 @@ func (e *Editor) command(view *catalog.View, id access.Identity, requestID strin
 		}
 		reuseID(view, &ops[i], orphans)
 	}
-	ops, from, errs := catalog.Transfers(view, ops)
-	if len(errs) > 0 {
-		return nil, nil, catalog.Refusal(errs)
-	}
-	claims := claimsFor(view, id, ops)
-	return catalog.NewCommand(e.api.opts.Now(), id.Actor(requestID), append(claims, ops...)...), append(slices.Repeat([]int{-1}, len(claims)), from...), nil
+	return ops, nil
 }
 
 // reuseID reuses the ID of a deleted or orphaned package or pixel with the same name.
@@ -143,24 +117,6 @@ func reuseID(view *catalog.View, op *catalog.Op, orphans func() []catalog.Orphan
 		p.ID = cmp.Or(view.IDs().WithOrphans(orphans).Pixel(p.Owner, p.Name), p.ID)
 		op.Pixel = &p
 	}
-}
-
-// refusal converts errs to a refusal whose indexes refer to the caller's operations. If any of the caller's operations failed,
-// errors about automatically added claims are left out, because they are only a consequence.
-func refusal(errs []*catalog.Error, from []int) error {
-	callers := func(e *catalog.Error) bool { return e.Op >= len(from) || from[e.Op] >= 0 }
-	out := make(catalog.Refusal, 0, len(errs))
-	for _, e := range errs {
-		if !callers(e) && slices.ContainsFunc(errs, callers) {
-			continue
-		}
-		named := *e
-		if e.Op < len(from) {
-			named.Op = max(0, from[e.Op])
-		}
-		out = append(out, &named)
-	}
-	return out
 }
 
 // claimsFor claims the domains in packages, collections and new pixels that their owner has not claimed yet

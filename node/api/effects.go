@@ -23,29 +23,6 @@ func (a *API) table() *table.Table {
 	return a.opts.Table()
 }
 
-// Effects returns the effects of a command that is about to be proposed. An invalid command has no effects. Effects returns an
-// error if the request comes from a page whose user has yet to confirm the effects, or if it isn't forced and would break downloads.
-func (c *Call) Effects(before *catalog.View, cmd *catalog.Command) (effects.List, error) {
-	if len(catalog.Validate(before, cmd)) > 0 {
-		return nil, nil
-	}
-
-	if c.destinations == nil {
-		c.destinations = effects.NewDestinationCheck(c.api.opts.Tester)
-	}
-
-	consent, err := c.consent(cmd.Ops)
-	if err != nil {
-		return nil, err
-	}
-
-	list := effects.Of(c.Context(), effects.Change{
-		Command: cmd, Caller: c.Caller, Before: before, Table: c.api.table(), Lookups: c.api.opts.Lookups, Orphans: c.orphanSearch,
-		Destinations: c.destinations, Notifications: c.api.opts.Notifications, Consent: consent,
-	})
-	return list, c.explainConsent(consent.Check(list))
-}
-
 // consent returns which effects of some operations the caller accepts.
 func (c *Call) consent(ops []catalog.Op) (effects.Consent, error) {
 	force, err := IsForced(c.URL.Query())

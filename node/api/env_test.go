@@ -18,6 +18,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/node/change"
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/routingtest"
@@ -30,6 +31,8 @@ import (
 type local struct{ store *catalog.Store }
 
 func (l local) View() *catalog.View { return l.store.View() }
+
+func (l local) AwaitView(context.Context, uint64) error { return nil }
 
 func (l local) Propose(_ context.Context, cmd *catalog.Command) (catalog.Result, error) {
 	b, err := catalog.EncodeCommand(cmd)
@@ -48,7 +51,7 @@ func (l local) Propose(_ context.Context, cmd *catalog.Command) (catalog.Result,
 // to no organization, and root is an operator.
 type testEnv struct {
 	tb      testing.TB
-	catalog access.Catalog
+	catalog change.Catalog
 	api     *API
 	reports *reports
 }
@@ -82,7 +85,7 @@ func newTestEnv(tb testing.TB) *testEnv {
 }
 
 // fill adds the objects of a [testEnv] to an empty catalog.
-func fill(tb testing.TB, in access.Catalog) {
+func fill(tb testing.TB, in change.Catalog) {
 	tb.Helper()
 	var ops []catalog.Op
 	for _, name := range []string{"ann", "bob", "cid", "gil", "joe", "kay", "root", "lee", "mia"} {
@@ -162,7 +165,7 @@ func fill(tb testing.TB, in access.Catalog) {
 }
 
 // newTestEnvWith returns an environment with a filled catalog.
-func newTestEnvWith(tb testing.TB, in access.Catalog) *testEnv {
+func newTestEnvWith(tb testing.TB, in change.Catalog) *testEnv {
 	env := &testEnv{tb: tb, catalog: in, reports: &reports{}}
 	control := access.New(access.Options{Catalog: env.catalog})
 	routes := func() *table.Table {

@@ -24,6 +24,8 @@ type localCatalog struct{ store *catalog.Store }
 
 func (l localCatalog) View() *catalog.View { return l.store.View() }
 
+func (l localCatalog) AwaitView(context.Context, uint64) error { return nil }
+
 func (l localCatalog) Propose(_ context.Context, cmd *catalog.Command) (catalog.Result, error) {
 	result, _ := l.store.Apply(cmd)
 	return result, nil

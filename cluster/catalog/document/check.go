@@ -39,12 +39,9 @@ func (p *planner) validate(plan *Plan, steps []*step) {
 func (p *planner) catalogErrors(plan *Plan) []*catalog.Error {
 	ops := plan.completed
 	errs := catalog.ValidateOps(p.view, p.opts.Actor, p.opts.Now, ops)
-
-	// Further errors about a forbidden change, such as a conflict, could name packages that the actor may not see.
-	isForbidden := slices.ContainsFunc(errs, func(e *catalog.Error) bool { return e.Code == catalog.CodeForbidden })
-	if p.opts.Check != nil && (!isForbidden || len(p.onlyPackagesOf) == 0) {
+	if p.opts.Check != nil {
 		cmd := &catalog.Command{Format: catalog.FormatOf(ops), Time: p.opts.Now, Actor: p.opts.Actor, Ops: ops}
-		errs = append(errs, p.opts.Check(cmd)...)
+		errs = append(errs, p.opts.Check(cmd, errs)...)
 	}
 
 	for _, e := range errs {

@@ -117,7 +117,7 @@ func TestEntriesThatContradictEachOtherOrTheCatalog(t *testing.T) {
 		"pixels: [{name: x, package: a, package_id: package-a}]":                                "can't be used together",
 		"pixels: [{name: x, package: b}]":                                                       "acme has no package named",
 	})
-	w.opts.Check = func(cmd *catalog.Command) []*catalog.Error {
+	w.opts.Check = func(cmd *catalog.Command, _ []*catalog.Error) []*catalog.Error {
 		return []*catalog.Error{{Op: len(cmd.Ops) - 1, Field: "name", Message: "reserved for " + cmd.Actor.Kind}}
 	}
 	checkProblems(t, w, map[string]string{"pixels: [{name: x}, {name: z}]": "pixels[1].name: reserved for local"})

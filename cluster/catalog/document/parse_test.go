@@ -166,7 +166,7 @@ pixels:
 
 func TestErrorsOfCheckHavePositions(t *testing.T) {
 	w := newTestCatalog(t)
-	w.opts.Check = func(cmd *catalog.Command) []*catalog.Error {
+	w.opts.Check = func(cmd *catalog.Command, _ []*catalog.Error) []*catalog.Error {
 		return catalog.CheckReserved(catalog.NewStore().View(), cmd, "gateway.example")
 	}
 	_, problems := w.plan(`owner: acme

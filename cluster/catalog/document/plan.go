@@ -40,9 +40,9 @@ type PlanOptions struct {
 	// Orphans is the argument of [catalog.IDs.WithOrphans]. It may be nil.
 	Orphans func() []catalog.Orphan
 
-	// Check returns further errors of a command, by the index of the operation: see
-	// [catalog.CheckReserved]. It may be nil.
-	Check func(cmd *catalog.Command) []*catalog.Error
+	// Check returns further errors of a command, by the index of the operation: see [catalog.CheckReserved]. It gets the errors that
+	// the catalog has found. It may be nil.
+	Check func(cmd *catalog.Command, known []*catalog.Error) []*catalog.Error
 }
 
 // Plan contains the changes that apply a document.

@@ -16,7 +16,7 @@ func (a *API) mountAddress() {
 		// A new name keeps the former ones served, so only the removal of the address can break downloads.
 		if in.Local {
 			removal := catalog.Op{Address: &catalog.Address{ID: catalog.AddressObject}}
-			if _, err := c.Effects(a.opts.Catalog.View(), catalog.NewCommand(a.opts.Now(), c.Actor(), removal)); err != nil {
+			if _, err := c.Effects(a.opts.Catalog.View(), removal); err != nil {
 				return none{}, err
 			}
 		}

@@ -39,6 +39,9 @@ import (
 type local struct{ store *catalog.Store }
 
 func (l local) View() *catalog.View { return l.store.View() }
+
+func (l local) AwaitView(context.Context, uint64) error { return nil }
+
 func (l local) Propose(_ context.Context, cmd *catalog.Command) (catalog.Result, error) {
 	result, _ := l.store.Apply(cmd)
 	return result, nil

@@ -12,17 +12,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/effects"
-	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/filter"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/cluster/catalog/manifest"
-	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
+	"github.com/tallygate/tallygate/node/change"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/table"
 	"github.com/tallygate/tallygate/routing/table/publish"
@@ -38,29 +36,12 @@ const (
 
 	// uploadTime is the maximum duration of an upload.
 	uploadTime = 10 * time.Minute
-
-	// maxApplyOps is the maximum number of operations in one command, so that a large file doesn't become one
-	// raft entry that blocks all others.
-	maxApplyOps = 2000
 )
 
 // ApplyOptions describe the file to apply and who applies it.
 type ApplyOptions struct {
-	Catalog    access.Catalog
-	BaseDomain string                                                 // names below it can't be claimed
-	Check      func(*catalog.View, *catalog.Command) []*catalog.Error // as in [api.Options]. By default, a [publish.Checker] is used
-
-	// Table returns the routing table, for [effects.Change]. It may be nil.
-	Table func() *table.Table
-
-	// Lookups are used to find out how the changes affect stored events. It may be nil.
-	Lookups report.Lookups
-
-	// Notifications are named if their user leaves. It may be nil.
-	Notifications *notify.Service
-
-	// Destinations tries new destinations. It may be nil.
-	Destinations *effects.DestinationCheck
+	// Request says who applies the file. Apply sets its Orphans, and its Now if that is zero.
+	change.Request
 
 	Name     string // of the file, for messages
 	Data     []byte
@@ -69,13 +50,6 @@ type ApplyOptions struct {
 	Owner    string          // default for entries
 	Prune    bool
 	DryRun   bool
-	Consent  effects.Consent
-	Actor    catalog.Actor
-	Caller   access.Identity // warnings name only the packages and exclusions that this caller may see
-	Now      time.Time       // zero: now
-
-	// Progress, if not nil, is called after each change with the number done and the total.
-	Progress func(done, total int)
 
 	// Users allows the file to create and change users.
 	Users bool
@@ -108,9 +82,12 @@ func (a *Applied) warnings() []string {
 // error reports whether a part was applied, and applying the file again makes the remaining changes.
 //
 // It plans on this node's catalog, so the caller must have caught up with the leader.
-func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
+func Apply(ctx context.Context, changes change.Service, o ApplyOptions) (*Applied, error) {
 	if o.Now.IsZero() {
 		o.Now = time.Now()
+	}
+	if o.Manifest {
+		changes.Check = publish.Unroutable // a manifest that another gateway serves is accepted as it is
 	}
 
 	// Parse errors are ignored here. The plan reports them together with the catalog's validation errors, in the
@@ -125,37 +102,22 @@ func Apply(ctx context.Context, o ApplyOptions) (*Applied, error) {
 		doc, _ = document.Parse(o.Name, o.Data)
 	}
 
-	orphans := effects.NewOrphanSearch(ctx, o.Lookups, o.Actor)
+	o.Orphans = effects.NewOrphanSearch(ctx, changes.Lookups, o.Actor)
 	options := api.Planning{
-		Owner: o.Owner, Prune: o.Prune, Actor: o.Actor, Now: o.Now, Owns: o.Owns, Administers: o.Administers, Orphans: orphans,
-		BaseDomain: o.BaseDomain,
+		Owner: o.Owner, Prune: o.Prune, Actor: o.Actor, Now: o.Now, Owns: o.Owns, Administers: o.Administers, Orphans: o.Orphans,
+		BaseDomain: changes.BaseDomain,
 	}.Prepare(doc)
 
 	for attempt := 0; ; attempt++ {
-		applied, behind, err := o.apply(ctx, doc, options, orphans)
-		if behind == 0 || attempt == maxReplans {
+		applied, isOutdated, err := o.apply(ctx, &changes, doc, options)
+		if !isOutdated || attempt == maxReplans {
 			return applied, err
-		}
-		// This node's catalog was behind, so plan again.
-		if !o.awaitVersion(ctx, behind) {
-			return nil, err
 		}
 	}
 }
 
-// replanWait is how long Apply waits for this node to receive the newer catalog that made the leader reject a file.
-const replanWait = 2 * time.Second
-
-// awaitVersion reports whether this node gets a version of the catalog in time.
-func (o *ApplyOptions) awaitVersion(ctx context.Context, version uint64) bool {
-	ctx, cancel := context.WithTimeout(ctx, replanWait)
-	defer cancel()
-	return loop.Until(ctx, 5*time.Millisecond, func() bool { return o.Catalog.View().Version() >= version }) == nil
-}
-
 // refuse returns errors for changes that the catalog accepts, but that this operation doesn't allow.
-func (o *ApplyOptions) refuse(view *catalog.View, cmd *catalog.Command) []*catalog.Error {
-	errs := catalog.CheckReserved(view, cmd, o.BaseDomain)
+func (o *ApplyOptions) refuse(view *catalog.View, cmd *catalog.Command) (errs []*catalog.Error) {
 	for i := range cmd.Ops {
 		if u := cmd.Ops[i].User; u != nil && !o.Users {
 			errs = append(errs, &catalog.Error{
@@ -173,67 +135,55 @@ func (o *ApplyOptions) refuse(view *catalog.View, cmd *catalog.Command) []*catal
 // maxReplans is how often a file is planned again because of concurrent changes.
 const maxReplans = 5
 
-// apply plans the document against the current catalog and applies it. If the result "behind" isn't zero, nothing was applied
-// because this node's catalog was outdated, and "behind" is the version that the caller has to wait for.
-func (o *ApplyOptions) apply(ctx context.Context, doc *document.Document, options document.PlanOptions, orphans *effects.OrphanSearch) (_ *Applied, behind uint64, _ error) {
-	view, check := o.Catalog.View(), o.Check
-	switch {
-	case o.Manifest:
-		check = publish.Unroutable // a manifest that another gateway serves is accepted as it is
-	case check == nil:
-		check = publish.Checker{}.Check
-	}
-	options.Check = func(cmd *catalog.Command) []*catalog.Error {
-		unserved := check(view, cmd)
-		if len(unserved) > 0 {
-			unserved = api.WithoutRepeats(unserved, catalog.ValidateOps(view, cmd.Actor, cmd.Time, cmd.Ops))
-		}
-		return append(o.refuse(view, cmd), unserved...)
-	}
-	plan, problems := doc.Plan(view, options)
-	if len(problems) > 0 {
-		return nil, 0, mistakes(problems)
+// apply plans the document against the current catalog and applies it. If the result "isOutdated" is true, nothing was applied
+// because of a concurrent change, which has reached this node by then.
+func (o *ApplyOptions) apply(ctx context.Context, changes *change.Service, doc *document.Document, options document.PlanOptions) (_ *Applied, isOutdated bool, _ error) {
+	view := changes.Catalog.View()
+	options.Check = func(cmd *catalog.Command, _ []*catalog.Error) []*catalog.Error { return o.refuse(view, cmd) }
+	plan, err := changes.PrepareFile(ctx, o.Request, view, doc, options)
+	if err != nil {
+		return nil, false, prepareError(err)
 	}
 
-	change := effects.Change{
-		Command: &catalog.Command{Time: options.Now, Actor: o.Actor, Ops: plan.Completed()},
-		Caller:  o.Caller, Before: view, Lookups: o.Lookups, Orphans: orphans, Destinations: o.Destinations, Notifications: o.Notifications, Consent: o.Consent,
-	}
-	if o.Table != nil {
-		change.Table = o.Table()
-	}
-	found := effects.Of(ctx, change)
-	breaking, needsForce := errors.AsType[*effects.BreakingChange](o.Consent.Check(found))
-	applied := &Applied{Plan: plan, Version: view.Version(), Effects: shortened(found), NeedsForce: needsForce}
-	switch {
-	case o.DryRun:
-		return applied, 0, nil
-	case applied.NeedsForce:
-		return nil, 0, withDeletions(api.BreakingChange(breaking), plan)
+	applied := &Applied{Plan: plan.File, Version: view.Version(), Effects: shortened(plan.Effects)}
+	if o.DryRun {
+		applied.NeedsForce = plan.CheckConsent() != nil
+		return applied, false, nil
 	}
 
-	done := 0
-	for i, cmd := range plan.Commands(maxApplyOps, catalog.NewID) {
-		if o.Progress != nil {
-			o.Progress(min(done, len(plan.Ops)), len(plan.Ops))
-		}
-		done += len(cmd.Ops)
-		result, err := o.Catalog.Propose(ctx, cmd)
-		if err != nil {
-			return nil, 0, err
-		}
-		if len(result.Errors) > 0 {
-			rejected := api.Rejected(result.Errors)
-			if i > 0 {
-				rejected.Title = wire.PartlyApplied
-			} else if result.Version > view.Version() && onlyMismatches(result.Errors) {
-				behind = result.Version
-			}
-			return nil, behind, rejected
-		}
-		applied.Version = result.Version
+	result, err := changes.Commit(ctx, plan)
+	if err != nil {
+		isOutdated = result.Commands == 0 && onlyMismatches(err) && changes.Catalog.View().Version() > view.Version()
+		return nil, isOutdated, commitError(err, plan.File, result)
 	}
-	return applied, 0, nil
+	applied.Version = result.Version
+	return applied, false, nil
+}
+
+// prepareError returns the response for an error of [change.Service.PrepareFile].
+func prepareError(err error) error {
+	if problems, ok := errors.AsType[change.InvalidFile](err); ok {
+		return mistakes(problems)
+	}
+	return err
+}
+
+// commitError returns the response for an error of [change.Service.Commit].
+func commitError(err error, plan *document.Plan, result change.Result) error {
+	if breaking, ok := errors.AsType[*effects.BreakingChange](err); ok {
+		return withDeletions(api.BreakingChange(breaking), plan)
+	}
+
+	refusal, ok := errors.AsType[catalog.Refusal](err)
+	if !ok {
+		return err
+	}
+
+	rejected := api.Rejected(refusal)
+	if result.Commands > 0 {
+		rejected.Title = wire.PartlyApplied
+	}
+	return rejected
 }
 
 // withDeletions adds what a plan deletes to its refusal, because whoever insists agrees to that too.
@@ -254,8 +204,10 @@ func withDeletions(refusal *api.Error, plan *document.Plan) *api.Error {
 	return refusal
 }
 
-func onlyMismatches(errs []*catalog.Error) bool {
-	return !slices.ContainsFunc(errs, func(e *catalog.Error) bool { return e.Code != catalog.CodeVersionMismatch })
+// onlyMismatches reports whether an error is a refusal that has no other cause than concurrent changes.
+func onlyMismatches(err error) bool {
+	refusal, ok := errors.AsType[catalog.Refusal](err)
+	return ok && !slices.ContainsFunc(refusal, func(e *catalog.Error) bool { return e.Code != catalog.CodeVersionMismatch })
 }
 
 func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
@@ -316,19 +268,19 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		return func() { a.applying <- struct{}{} }
 	}
 
-	applied, err := Apply(c.Context(), ApplyOptions{
-		Catalog: a.opts.Catalog, BaseDomain: a.opts.BaseDomain, Check: a.opts.Check, Lookups: a.opts.Lookups, Notifications: a.opts.Notifications,
-		Table: a.opts.Routes.Table, Caller: c.Caller, Name: q.Get("name"), Data: data, Files: files, Manifest: format == "manifest", Owner: q.Get("owner"),
-		Prune: flags["prune"], DryRun: c.DryRun, Users: c.DryRun || mayApplyUsers(c.Caller), Actor: c.Actor(), Now: a.opts.Now(), Owns: owns,
-		Destinations: destinations, Consent: consent,
+	request := change.Request{Caller: c.Caller, Actor: c.Actor(), Now: a.opts.Now(), Consent: consent, Destinations: destinations}
+	if flags["progress"] { // only on request, because some clients mistake a 102 for the final response
+		request.Progress = func(done, total int) {
+			w.Header().Set(wire.ProgressHeader, strconv.Itoa(done)+"/"+strconv.Itoa(total))
+			w.WriteHeader(http.StatusProcessing)
+		}
+	}
+
+	applied, err := Apply(c.Context(), *a.opts.Changes(), ApplyOptions{
+		Request: request, Name: q.Get("name"), Data: data, Files: files, Manifest: format == "manifest", Owner: q.Get("owner"),
+		Prune: flags["prune"], DryRun: c.DryRun, Users: c.DryRun || mayApplyUsers(c.Caller), Owns: owns,
 		Administers: func(p *catalog.Package) bool {
 			return c.Caller.PackageRole(a.opts.Catalog.View(), p).Includes(catalog.RoleAdmin)
-		},
-		Progress: func(done, total int) {
-			if flags["progress"] { // only on request, because some clients mistake a 102 for the final response
-				w.Header().Set(wire.ProgressHeader, strconv.Itoa(done)+"/"+strconv.Itoa(total))
-				w.WriteHeader(http.StatusProcessing)
-			}
 		},
 	})
 	w.Header().Del(wire.ProgressHeader)
@@ -436,15 +388,11 @@ type commandResult struct {
 // command applies operations on catalog objects, either all or none. It is for programs that
 // manage many objects and must be able to retry. A caller that sends an ID may repeat the
 // request until it gets a response; the command takes effect once (among the latest
-// [catalog.RememberedCommands]).
+// [catalog.RememberedCommands]). Only the ID and the operations are taken from the request.
 func (a *API) command(c *api.Call, cmd *catalog.Command) (out commandResult, err error) {
-	if cmd.ID == "" {
-		cmd.ID = catalog.NewID()
-	}
-	cmd.Time, cmd.Actor = time.Now().UTC(), c.Actor()
 	var refused []*catalog.Error
 	for i := range cmd.Ops {
-		if cmd.Ops[i].Approve != nil && cmd.Actor.Kind != access.Local.Actor("").Kind {
+		if cmd.Ops[i].Approve != nil && c.Actor().Kind != access.Local.Actor("").Kind {
 			return out, &api.Error{
 				Status: http.StatusForbidden, Title: "a person must do this",
 				Message: "use the package's page, which asks for your password, or the command line on a node",
@@ -457,33 +405,24 @@ func (a *API) command(c *api.Call, cmd *catalog.Command) (out commandResult, err
 			})
 		}
 	}
-	view := a.opts.Catalog.View()
-	ops, _, errs := catalog.Transfers(view, cmd.Ops)
-	cmd.Ops, cmd.Format = ops, catalog.FormatOf(ops)
-	refused = append(refused, errs...)
-	refused = append(refused, a.public.CheckServable(view, cmd)...)
 	if len(refused) > 0 {
 		return out, api.Rejected(refused)
 	}
 
-	found, err := c.Effects(view, cmd)
-	if err != nil {
-		return out, err
-	}
-
-	result, err := a.opts.Catalog.Propose(c.Context(), cmd)
-	if err != nil {
-		return out, err
-	}
-	if len(result.Errors) > 0 {
-		e := api.Rejected(result.Errors)
-		if slices.ContainsFunc(result.Errors, func(e *catalog.Error) bool { return e.Code == catalog.CodeVersionMismatch }) {
+	id := cmp.Or(cmd.ID, catalog.NewID())
+	done, err := c.Commit(a.opts.Catalog.View(), id, cmd.Ops...)
+	if refusal, ok := errors.AsType[catalog.Refusal](err); ok {
+		e := api.Rejected(refusal)
+		if change.IsConflict(refusal) {
 			e.Status = http.StatusConflict // a concurrent change was applied first
 		}
 		return out, e
 	}
+	if err != nil {
+		return out, err
+	}
 
-	return commandResult{cmd.ID, result.Version, shortened(found).Texts(), found.Exclusions()}, nil
+	return commandResult{id, done.Version, shortened(done.Effects).Texts(), done.Effects.Exclusions()}, nil
 }
 
 // configurable lists the kinds of objects that commands may create, update and delete.

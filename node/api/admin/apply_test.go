@@ -11,24 +11,30 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
+	"github.com/tallygate/tallygate/node/change"
+	"github.com/tallygate/tallygate/routing/table/publish"
 )
 
-// laggingCatalog returns an outdated view a few times.
+func changesOf(c change.Catalog) change.Service {
+	return change.Service{Catalog: c, BaseDomain: "base.test", Check: publish.Checker{}.Check}
+}
+
+// laggingCatalog returns an outdated view until somebody waits for the leader's.
 type laggingCatalog struct {
 	leader local
 	old    *catalog.View
-	reads  int // how often View returns old
 }
 
-func (l *laggingCatalog) View() *catalog.View {
-	if l.reads--; l.reads < 0 {
+func (l *laggingCatalog) View() *catalog.View { return l.old }
+
+func (l *laggingCatalog) AwaitView(_ context.Context, version uint64) error {
+	if version > l.old.Version() {
 		l.old = l.leader.View()
 	}
-	return l.old
+	return nil
 }
 
 func (l *laggingCatalog) Propose(ctx context.Context, cmd *catalog.Command) (catalog.Result, error) {
@@ -37,9 +43,9 @@ func (l *laggingCatalog) Propose(ctx context.Context, cmd *catalog.Command) (cat
 
 func TestApplyIsRetriedIfTheNodeIsBehind(t *testing.T) {
 	leader := local{catalog.NewStore()}
-	apply := func(c access.Catalog, website string) error {
-		_, err := Apply(t.Context(), ApplyOptions{
-			Catalog: c, BaseDomain: "base.test", Name: "c.yaml", Actor: catalog.Actor{Kind: "local", Operator: true},
+	apply := func(c change.Catalog, website string) error {
+		_, err := Apply(t.Context(), changesOf(c), ApplyOptions{
+			Name: "c.yaml", Actor: catalog.Actor{Kind: "local", Operator: true},
 			Data: []byte(`{organizations: [{name: acme}], packages: [{owner: acme, name: p, type: npm, website: "` + website + `"}]}`),
 		})
 		return err
@@ -47,7 +53,7 @@ func TestApplyIsRetriedIfTheNodeIsBehind(t *testing.T) {
 	require.NoError(t, apply(leader, "https://one.example"))
 	old := leader.View()
 	require.NoError(t, apply(leader, "https://two.example"))
-	if err := apply(&laggingCatalog{leader: leader, old: old, reads: 3}, "https://three.example"); err != nil {
+	if err := apply(&laggingCatalog{leader: leader, old: old}, "https://three.example"); err != nil {
 		t.Errorf("apply on a node that is behind: %v", err)
 	}
 	if got := leader.View().PackageByName("acme", catalog.NPM, "p").Website; got != "https://three.example" {
@@ -57,8 +63,8 @@ func TestApplyIsRetriedIfTheNodeIsBehind(t *testing.T) {
 
 func TestRoutesWithTheSamePathAreOnlyAllowedInManifests(t *testing.T) {
 	apply := func(data string, manifest bool) error {
-		_, err := Apply(t.Context(), ApplyOptions{
-			Catalog: local{catalog.NewStore()}, BaseDomain: "base.test", Name: "c.yaml", Owner: "acme", Manifest: manifest,
+		_, err := Apply(t.Context(), changesOf(local{catalog.NewStore()}), ApplyOptions{
+			Name: "c.yaml", Owner: "acme", Manifest: manifest,
 			Actor: catalog.Actor{Kind: "local", Operator: true}, Data: []byte(data),
 		})
 		return err
@@ -141,6 +147,12 @@ func TestCommandsAreAtomicAndIdempotent(t *testing.T) {
 	}
 }
 
+func TestACommandReportsTheErrorsOfCatalogAndGatewayTogether(t *testing.T) {
+	f := newFixture(t)
+	const ops = `{"pixel":{"id":"x","owner":"nobody","name":"docs"}},{"domain":{"id":"d","owner":"acme","name":"x.base.test","state":"asserted"}}`
+	f.expect("POST", "/v1/commands", `{"ops":[{"organization":{"id":"o","name":"acme"}},`+ops+`]}`, 422, "nobody", "is a host of the gateway itself")
+}
+
 // contested is a catalog that rejects commands as outdated, except for the first ones.
 type contested struct {
 	local
@@ -164,7 +176,7 @@ func TestApplyGivesUpIfOthersKeepChangingTheCatalog(t *testing.T) {
 		want            []int
 	}{
 		{pixels: 1, accepts: 0, want: slices.Repeat([]int{2}, 1+maxReplans)},
-		{pixels: maxApplyOps, accepts: 1, want: []int{maxApplyOps, 1}}, // a part is applied, so the user has to know
+		{pixels: change.MaxFileOps, accepts: 1, want: []int{change.MaxFileOps, 1}}, // a part is applied, so the user has to know
 	} {
 		var file strings.Builder
 		file.WriteString("owner: acme\norganizations: [{name: acme}]\npixels:\n")
@@ -172,7 +184,7 @@ func TestApplyGivesUpIfOthersKeepChangingTheCatalog(t *testing.T) {
 			fmt.Fprintf(&file, "  - {name: p%d}\n", i)
 		}
 		c := &contested{local: local{catalog.NewStore()}, accepts: tt.accepts}
-		_, err := Apply(t.Context(), ApplyOptions{Catalog: c, BaseDomain: "base.test", Actor: catalog.Actor{Kind: "local", Operator: true}, Data: []byte(file.String())})
+		_, err := Apply(t.Context(), changesOf(c), ApplyOptions{Actor: catalog.Actor{Kind: "local", Operator: true}, Data: []byte(file.String())})
 		assert.Error(t, err, "with %d accepted commands", tt.accepts)
 		assert.Equal(t, tt.want, c.sizes, "with %d accepted commands: operations in each proposed command", tt.accepts)
 
@@ -190,9 +202,12 @@ func TestApplyLeavesAnOperator(t *testing.T) {
 
 func TestNoTokenApproves(t *testing.T) {
 	f := newFixture(t)
-	w := f.as(f.token(AllScopes...), "POST", "/v1/commands", `{"ops":[{"approve":{}}]}`)
-	assert.Equal(t, 403, w.Code, "status; body: %s", w.Body)
-	assert.Contains(t, w.Body.String(), "a person must do this", "body")
+	token := f.token(AllScopes...)
+	for _, body := range []string{`{"ops":[{"approve":{}}]}`, `{"actor":{"kind":"local"},"ops":[{"approve":{}}]}`} {
+		w := f.as(token, "POST", "/v1/commands", body)
+		assert.Equal(t, 403, w.Code, "%s: status; body: %s", body, w.Body)
+		assert.Contains(t, w.Body.String(), "a person must do this", "%s: body", body)
+	}
 }
 
 func TestOnlyAdminsApplyAndExport(t *testing.T) {

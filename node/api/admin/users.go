@@ -95,7 +95,7 @@ func (a *API) newUser(w http.ResponseWriter, c *api.Call) error {
 	// The name may be a former name of another owner, whose packages are still served at the default hosts for that name. Giving
 	// the name to the new user stops that.
 	named := catalog.Op{User: &catalog.User{ID: catalog.NewID(), Name: in.Name}}
-	found, err := c.Effects(a.opts.Catalog.View(), catalog.NewCommand(a.opts.Now(), c.Actor(), named))
+	found, err := c.Effects(a.opts.Catalog.View(), named)
 	if err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (a *API) effectsOfChange(c *api.Call, name string, in *wire.UserChange) (ef
 	if user == nil || in.Disabled == nil || !*in.Disabled {
 		return nil, nil
 	}
-	return c.Effects(view, catalog.NewCommand(a.opts.Now(), c.Actor(), catalog.Op{Login: &catalog.Login{ID: user.ID, Disabled: true}}))
+	return c.Effects(view, catalog.Op{Login: &catalog.Login{ID: user.ID, Disabled: true}})
 }
 
 func onlyOwnerOf(view *catalog.View, user *catalog.User) (names []string) {

@@ -93,6 +93,9 @@ func (s *Store) Propose(_ context.Context, cmd *catalog.Command) (catalog.Result
 	return result, nil
 }
 
+// AwaitView implements change.Catalog. The store has no leader that could be ahead of it.
+func (s *Store) AwaitView(context.Context, uint64) error { return nil }
+
 // Must applies operations. It panics if the catalog refuses them.
 func (s *Store) Must(ops ...catalog.Op) {
 	s.apply(catalog.Actor{Kind: "local", Operator: true}, Clock(), ops...)
