@@ -93,7 +93,7 @@ func (n *adminLayer) newAPI(pages http.Handler, importExport *importexport.Handl
 // apiOptions returns the parts of the node that the API for maintainers answers from.
 func (n *adminLayer) apiOptions(importExport *importexport.Handler) api.Options {
 	return api.Options{
-		Catalog:              renamingCatalog{n.cluster, n.analytics.Reports()},
+		Catalog:              n.cluster,
 		CatchUp:              n.cluster.CatchUp,
 		Check:                n.routeChecker().Check,
 		OrganizationsPerUser: n.settings.OrganizationsPerUser,
@@ -138,7 +138,7 @@ func (n *adminLayer) originChecks() *draft.Origins {
 func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Handler {
 	sources := clientaddress.New(n.settings.Proxies)
 	editor := api.NewEditor(api.Options{
-		Catalog: renamingCatalog{n.cluster, n.analytics.Reports()},
+		Catalog: n.cluster,
 		Check:   n.routeChecker().Check, Table: n.publisher.Table, Lookups: n.analytics.Reports(), BaseDomain: n.settings.BaseDomain,
 
 		Tester: n.destinationTester(),

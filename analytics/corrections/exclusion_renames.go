@@ -12,22 +12,17 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// FollowInExclusions returns the operations that add the new names of renamed companies to exclusions. They belong in the same
-// command as ops.
+// followInExclusions returns the operations that add the new names of renamed companies to exclusions.
 //
-// As in [FollowRenames], a company is renamed if it has no network left, and nothing had the new name before its first network
+// As for segments and links, a company is renamed if it has no network left, and nothing had the new name before its first network
 // got it. Splits and merges aren't followed, so undoing a merge lets the other company's events count again.
-func FollowInExclusions(ctx context.Context, lookups report.Lookups, before *catalog.View, ops []catalog.Op) ([]catalog.Op, error) {
-	if !slices.ContainsFunc(ops, changesNetwork) {
-		return nil, nil
-	}
-	after := before.With(ops)
-	exclusions := slices.DeleteFunc(slices.Collect(after.Exclusions()), func(x *catalog.Exclusion) bool { return len(companyFilters(x)) == 0 })
+func (n *NetworkChanges) followInExclusions(ctx context.Context) ([]catalog.Op, error) {
+	exclusions := slices.DeleteFunc(slices.Collect(n.after.Exclusions()), func(x *catalog.Exclusion) bool { return len(companyFilters(x)) == 0 })
 	if len(exclusions) == 0 {
 		return nil, nil
 	}
 
-	changes, err := Relabelings(ctx, lookups, before, after, ops)
+	changes, err := n.Relabelings(ctx)
 	if unlessDisabled(err) != nil {
 		return nil, err
 	}
@@ -37,7 +32,7 @@ func FollowInExclusions(ctx context.Context, lookups report.Lookups, before *cat
 		if !slices.ContainsFunc(exclusions, func(x *catalog.Exclusion) bool { return r.addedFilters(x) != "" }) {
 			continue
 		}
-		if err := r.examine(ctx, lookups, before, after); err != nil {
+		if err := r.examine(ctx, n); err != nil {
 			return nil, err
 		}
 	}
@@ -48,14 +43,14 @@ func FollowInExclusions(ctx context.Context, lookups report.Lookups, before *cat
 		for _, r := range all {
 			r.applyTo(&changed)
 		}
-		changed.PendingNames = slices.DeleteFunc(slices.Clone(changed.PendingNames), func(name string) bool { return !hasEntry(after, name) })
+		changed.PendingNames = slices.DeleteFunc(slices.Clone(changed.PendingNames), func(name string) bool { return !hasEntry(n.after, name) })
 		if changed.Followed == x.Followed && slices.Equal(changed.PendingNames, x.PendingNames) {
 			continue
 		}
 
 		// The update must not bring back an exclusion that was just deleted. One that the command itself writes has no version yet.
 		update := catalog.Op{Exclusion: &changed}
-		if x.Version <= before.Version() {
+		if x.Version <= n.before.Version() {
 			update.IfVersion = new(x.Version)
 		}
 		updates = append(updates, update)
@@ -103,15 +98,15 @@ func renamings(changes []Relabeling) (all []*renaming) {
 func (r *renaming) gives(name string) bool { return sameCompany(r.to, name) }
 
 // examine sets isNew and isComplete. It also looks at excluded events, because a company may have no others.
-func (r *renaming) examine(ctx context.Context, lookups report.Lookups, before, after *catalog.View) (err error) {
-	if r.isNew, err = isNewName(ctx, lookups, before, r.to); err != nil {
+func (r *renaming) examine(ctx context.Context, n *NetworkChanges) (err error) {
+	if r.isNew, err = isNewName(ctx, n.lookups, n.before, r.to); err != nil {
 		return err
 	}
 
 	q := ofCompanies("", r.from)
 	q.WithExcluded = true
-	known, err := lookups.Networks(ctx, q, maxCompanyNetworks)
-	r.isComplete = !slices.ContainsFunc(r.from, func(name string) bool { return hasNetworks(after, name, known) })
+	known, err := n.lookups.Networks(ctx, q, maxCompanyNetworks)
+	r.isComplete = !slices.ContainsFunc(r.from, func(name string) bool { return hasNetworks(n.after, name, known) })
 	return unlessDisabled(err)
 }
 

@@ -95,7 +95,7 @@ func TestExclusionsFollowNewNames(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			view := excluding(tt.query)
 			for _, ops := range tt.commands {
-				updates, err := FollowInExclusions(t.Context(), recordedLookups{view: view}, view, ops)
+				updates, err := FindNetworkChanges(recordedLookups{view: view}, view, ops).followInExclusions(t.Context())
 				require.NoError(t, err)
 				view = view.With(slices.Concat(ops, updates))
 			}
@@ -109,12 +109,12 @@ func TestExclusionsFollowNewNames(t *testing.T) {
 
 func TestARenameNeedsStatisticsOnlyForExclusionsByCompany(t *testing.T) {
 	down := recordedLookups{err: errors.New("unreachable")}
-	_, err := FollowInExclusions(t.Context(), down, excluding("company=Orbit"), naming("Nova", orbit1))
+	_, err := FindNetworkChanges(down, excluding("company=Orbit"), naming("Nova", orbit1)).followInExclusions(t.Context())
 	require.ErrorIs(t, err, down.err)
 
-	_, err = FollowInExclusions(t.Context(), down, excluding("client=curl"), naming("Nova", orbit1))
+	_, err = FindNetworkChanges(down, excluding("client=curl"), naming("Nova", orbit1)).followInExclusions(t.Context())
 	require.NoError(t, err, "with another exclusion")
 
-	_, err = FollowInExclusions(t.Context(), recordedLookups{view: catalog.NewStore().View(), err: report.ErrDisabled}, excluding("company=Orbit"), naming("Nova", orbit1))
+	_, err = FindNetworkChanges(recordedLookups{view: catalog.NewStore().View(), err: report.ErrDisabled}, excluding("company=Orbit"), naming("Nova", orbit1)).followInExclusions(t.Context())
 	require.NoError(t, err, "without statistics")
 }

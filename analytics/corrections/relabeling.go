@@ -19,21 +19,29 @@ type Relabeling struct {
 	Before, After *catalog.Network // nil: no entry
 }
 
-// Relabelings returns a [Relabeling] for each network that ops change, and for each owner that stored events record for it. The
-// owner determines the company of a network that has no catalog entry. If lookups is nil or fails, the list lacks the owners.
-func Relabelings(ctx context.Context, lookups report.Lookups, before, after *catalog.View, ops []catalog.Op) (all []Relabeling, err error) {
+// Relabelings returns a [Relabeling] for each changed network, and for each owner that stored events record for it. The owner
+// determines the company of a network that has no catalog entry. If there are no lookups, or they fail, the list lacks the owners.
+// Only the first call asks the statistics.
+func (n *NetworkChanges) Relabelings(ctx context.Context) ([]Relabeling, error) {
+	if n.relabelings == nil {
+		n.relabelings, n.relabelingsErr = n.findRelabelings(ctx)
+	}
+	return n.relabelings, n.relabelingsErr
+}
+
+func (n *NetworkChanges) findRelabelings(ctx context.Context) (all []Relabeling, err error) {
 	var changes []Relabeling
 	var asns []uint32
-	for _, name := range slices.Sorted(maps.Keys(changedEntries(before, after, ops, (*catalog.Network).Name))) {
-		change := Relabeling{Before: before.NetworkByName(name), After: after.NetworkByName(name)}
+	for _, name := range slices.Sorted(maps.Keys(n.entriesBy((*catalog.Network).Name))) {
+		change := Relabeling{Before: n.before.NetworkByName(name), After: n.after.NetworkByName(name)}
 		change.ASN = cmp.Or(change.Before, change.After).Number
 		changes, asns = append(changes, change), append(asns, change.ASN)
 	}
-	if lookups == nil {
+	if n.lookups == nil {
 		return changes, nil
 	}
 
-	owners, err := lookups.NetworkOwners(ctx, asns)
+	owners, err := n.lookups.NetworkOwners(ctx, asns)
 	for _, change := range changes {
 		if len(owners[change.ASN]) == 0 {
 			all = append(all, change)
@@ -43,20 +51,6 @@ func Relabelings(ctx context.Context, lookups report.Lookups, before, after *cat
 		}
 	}
 	return all, err
-}
-
-// changedEntries returns the old or the new entry of each network that ops change, by a key.
-func changedEntries(before, after *catalog.View, ops []catalog.Op, key func(*catalog.Network) string) map[string]*catalog.Network {
-	changed := map[string]*catalog.Network{}
-	for _, op := range slices.DeleteFunc(slices.Clone(ops), func(op catalog.Op) bool { return !changesNetwork(op) }) {
-		ref, _ := op.Target()
-		for _, entry := range []*catalog.Network{before.Network(ref.ID), after.Network(ref.ID)} {
-			if entry != nil {
-				changed[key(entry)] = entry
-			}
-		}
-	}
-	return changed
 }
 
 // LabelFilters returns an exclusion's filters by company and network type. The catalog's network entries affect what these filters

@@ -17,22 +17,17 @@ import (
 // maxCompanyNetworks limits the search for the networks of one company.
 const maxCompanyNetworks = 1000
 
-// FollowRenames returns the operations that make segments and links follow the companies that ops rename. They belong in the
-// same command as ops.
+// followInSavedFilters returns the operations that make segments and links follow renamed companies.
 //
 // A company is renamed once it has no network left, and they have got a name that nothing had before. A merge with another
 // company is no rename, because a link would then show that company's downloads.
-func FollowRenames(ctx context.Context, lookups report.Lookups, before *catalog.View, ops []catalog.Op) ([]catalog.Op, error) {
-	if !slices.ContainsFunc(ops, changesNetwork) {
-		return nil, nil
-	}
-	after := before.With(ops)
-	saved := savedByCompany(after)
+func (n *NetworkChanges) followInSavedFilters(ctx context.Context) ([]catalog.Op, error) {
+	saved := savedByCompany(n.after)
 	if len(saved) == 0 {
 		return nil, nil
 	}
 
-	r := renames{lookups: lookups, before: before, after: after, changed: changedEntries(before, after, ops, networkKey), found: map[string][]report.Network{}, isNew: map[string]bool{}}
+	r := renames{NetworkChanges: n, changed: n.entriesBy(networkKey), found: map[string][]report.Network{}, isNew: map[string]bool{}}
 	var updates []catalog.Op
 	for _, s := range saved {
 		var moved []catalog.MovedNetwork
@@ -49,11 +44,6 @@ func FollowRenames(ctx context.Context, lookups report.Lookups, before *catalog.
 		}
 	}
 	return updates, nil
-}
-
-func changesNetwork(op catalog.Op) bool {
-	ref, _ := op.Target()
-	return ref.Kind == catalog.KindNetwork
 }
 
 // savedFilters is a segment or a link that filters by company.
@@ -86,11 +76,11 @@ func savedByCompany(view *catalog.View) (all []savedFilters) {
 
 // renames is what one command does to the companies of networks.
 type renames struct {
-	lookups       report.Lookups
-	before, after *catalog.View
-	changed       map[string]*catalog.Network // an old or a new entry, by [networkKey]
-	found         map[string][]report.Network // results of recordedNetworks
-	isNew         map[string]bool             // results of isNewName
+	*NetworkChanges
+
+	changed map[string]*catalog.Network // an old or a new entry, by [networkKey]
+	found   map[string][]report.Network // results of recordedNetworks
+	isNew   map[string]bool             // results of isNewName
 }
 
 // networkKey returns [catalog.MovedNetwork.Network]. It is never an address range, because owners can read it in their history.

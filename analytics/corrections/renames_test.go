@@ -121,7 +121,7 @@ func TestSavedFiltersFollowRenamedCompanies(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			view := savedFor(tt.included[0])
 			for _, ops := range tt.commands {
-				updates, err := FollowRenames(t.Context(), threeNetworks, view, ops)
+				updates, err := FindNetworkChanges(threeNetworks, view, ops).followInSavedFilters(t.Context())
 				require.NoError(t, err)
 				view = view.With(slices.Concat(ops, updates))
 			}
@@ -134,12 +134,12 @@ func TestSavedFiltersFollowRenamedCompanies(t *testing.T) {
 
 func TestARenameNeedsStatisticsOnlyForSavedFilters(t *testing.T) {
 	down := recordedOwners{err: errors.New("unreachable")}
-	_, err := FollowRenames(t.Context(), down, savedFor("Orbit"), naming("Nova", orbit1))
+	_, err := FindNetworkChanges(down, savedFor("Orbit"), naming("Nova", orbit1)).followInSavedFilters(t.Context())
 	require.ErrorIs(t, err, down.err)
 
-	_, err = FollowRenames(t.Context(), down, catalog.NewStore().View(), naming("Nova", orbit1))
+	_, err = FindNetworkChanges(down, catalog.NewStore().View(), naming("Nova", orbit1)).followInSavedFilters(t.Context())
 	require.NoError(t, err, "without segments and links")
 
-	_, err = FollowRenames(t.Context(), recordedOwners{err: report.ErrDisabled}, savedFor("Orbit"), naming("Nova", orbit1))
+	_, err = FindNetworkChanges(recordedOwners{err: report.ErrDisabled}, savedFor("Orbit"), naming("Nova", orbit1)).followInSavedFilters(t.Context())
 	require.NoError(t, err, "without statistics")
 }

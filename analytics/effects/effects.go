@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -25,7 +26,7 @@ const lookupTimeout = 10 * time.Second
 
 // Change is a valid command, and the state before it.
 type Change struct {
-	Command *catalog.Command // with the operations that [catalog.Transfers] adds
+	Command *catalog.Command // with the operations for transfers and renames
 	Caller  access.Identity  // effects name only the packages and exclusions that the caller may see
 
 	Before  *catalog.View
@@ -33,8 +34,9 @@ type Change struct {
 	Lookups report.Lookups // may be nil
 	Orphans *OrphanSearch  // the search that chose the IDs of new objects; may be nil
 
-	Destinations  *DestinationCheck // may be nil
-	Notifications *notify.Service   // may be nil
+	Networks      *corrections.NetworkChanges // nil if the command changes no network
+	Destinations  *DestinationCheck           // may be nil
+	Notifications *notify.Service             // may be nil
 
 	// Consent decides whether the statistics are asked which lost addresses are in use. The answer only matters to an author who
 	// neither confirms nor forces the change.

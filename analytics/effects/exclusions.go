@@ -25,24 +25,21 @@ func (c Change) exclusions(ctx context.Context) List {
 	f := exclusionFinder{caller: c.Caller, lookups: c.Lookups, before: before}
 	f.after = sync.OnceValue(func() *catalog.View { return before.With(ops) })
 
-	changesNetworks := false
 	for i := range ops {
 		op := &ops[i]
 		from, to := before.Handover(op)
 		isTransfer := from != "" && before.OwnerID(from) != f.after().OwnerID(to)
 
-		switch ref, _ := op.Target(); {
+		switch {
 		case isTransfer && op.Package != nil:
 			f.transferredPackage(ctx, op.Package, from)
 		case isTransfer && op.Pixel != nil:
 			f.transferredPixel(op.Pixel, from)
-		case ref.Kind == catalog.KindNetwork:
-			changesNetworks = true
 		}
 	}
 
-	if changesNetworks {
-		f.relabeled(ctx, ops)
+	if c.Networks != nil {
+		f.relabeled(ctx, c.Networks)
 	}
 	return f.found
 }
@@ -125,19 +122,19 @@ func overridesOf(view *catalog.View, owner string) map[string]string {
 	return nil
 }
 
-// relabeled warns about exclusions that start or stop matching events because ops change the catalog's entries for networks.
-func (f *exclusionFinder) relabeled(ctx context.Context, ops []catalog.Op) {
-	changes := sync.OnceValue(func() []corrections.Relabeling { return f.relabelings(ctx, ops) })
-	followed := sync.OnceValue(func() map[string]*catalog.Exclusion { return f.followed(ctx, ops) })
+// relabeled warns about exclusions that start or stop matching events because the catalog's entries for networks change.
+func (f *exclusionFinder) relabeled(ctx context.Context, networks *corrections.NetworkChanges) {
+	changes := sync.OnceValue(func() []corrections.Relabeling { return f.relabelings(ctx, networks) })
 
 	var stop, begin []*catalog.Exclusion
-	for _, x := range f.after().ExclusionsInForce("") {
+	for _, x := range networks.After().ExclusionsInForce("") {
 		filters := corrections.LabelFilters(x)
 		if isNew := x.Version > f.before.Version(); isNew || len(filters) == 0 {
 			continue
 		}
 
-		filtersAfter := corrections.LabelFilters(cmp.Or(followed()[x.ID], x))
+		// The exclusion may have gained the new name of a company.
+		filtersAfter := corrections.LabelFilters(cmp.Or(f.after().Exclusion(x.ID), x))
 		stops, begins := false, false
 		for _, change := range changes() {
 			before, after := change.Passes(filters, change.Before), change.Passes(filtersAfter, change.After)
@@ -155,28 +152,14 @@ func (f *exclusionFinder) relabeled(ctx context.Context, ops []catalog.Op) {
 	f.warn(RelabeledExclusions, begin, "events of the changed networks stop counting, because they begin to match", "to count them, exclude by network_owner instead")
 }
 
-// relabelings is [corrections.Relabelings], and warns if it fails.
-func (f *exclusionFinder) relabelings(ctx context.Context, ops []catalog.Op) []corrections.Relabeling {
-	changes, err := corrections.Relabelings(ctx, f.lookups, f.before, f.after(), ops)
+// relabelings is [corrections.NetworkChanges.Relabelings], and warns if it fails.
+func (f *exclusionFinder) relabelings(ctx context.Context, networks *corrections.NetworkChanges) []corrections.Relabeling {
+	changes, err := networks.Relabelings(ctx)
 	if err != nil {
 		const text = "statistics can't be read, so some former companies of these networks are unknown; check the exclusions by company"
 		f.found = append(f.found, Effect{Kind: RelabeledExclusions, Text: text})
 	}
 	return changes
-}
-
-// followed returns the exclusions that will gain a company's new name, by ID.
-func (f *exclusionFinder) followed(ctx context.Context, ops []catalog.Op) map[string]*catalog.Exclusion {
-	if f.lookups == nil {
-		return nil
-	}
-
-	changed := map[string]*catalog.Exclusion{}
-	updates, _ := corrections.FollowInExclusions(ctx, f.lookups, f.before, ops) // relabelings warns if statistics can't be read
-	for _, op := range updates {
-		changed[op.Exclusion.ID] = op.Exclusion
-	}
-	return changed
 }
 
 // Limits of a warning, which must fit into a header field.

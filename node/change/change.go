@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
+	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/effects"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
@@ -36,7 +37,7 @@ type Service struct {
 	// the command. It may be nil.
 	Check func(*catalog.View, *catalog.Command) []*catalog.Error
 
-	// These are used to find the effects. Each may be nil.
+	// These are used to find the effects, and Lookups also to follow renames. Each may be nil.
 	Table         func() *table.Table // returns nil before the first routing table
 	Lookups       report.Lookups
 	Notifications *notify.Service
@@ -71,9 +72,13 @@ type Plan struct {
 
 	request Request
 	before  *catalog.View
-	command *catalog.Command // with all operations, even if a file has too many for one command
+	command *catalog.Command   // with all operations, even if a file has too many for one command
+	batches []*catalog.Command // the same operations of a file, in commands of a moderate size
 
-	// from[i] is the index of the caller's operation that caused command.Ops[i], or [addedClaim]. It is nil for a file.
+	networks *corrections.NetworkChanges // nil if no network changes
+
+	// from[i] is the index of the caller's operation that caused command.Ops[i], or [addedClaim]. It lacks the operations
+	// that follow renames, which come last, and is nil for a file.
 	from []int
 }
 

@@ -60,7 +60,7 @@ func (p *Plan) commands() []*catalog.Command {
 	if p.File == nil {
 		return []*catalog.Command{p.command}
 	}
-	return p.File.Commands(MaxFileOps, catalog.NewID)
+	return p.batches
 }
 
 // reportProgress calls [Request.Progress]. Its total counts only the file's own changes, and not the operations added to them.

@@ -17,15 +17,17 @@ func (s *Service) Prepare(ctx context.Context, r Request, view *catalog.View, op
 		addTransfers,
 		addClaims,
 		s.validate,
+		s.followRenames,
 		s.findEffects,
 	)
 }
 
 // PrepareFile is [Service.Prepare] for the operations that make the catalog match a file. If the file has errors, the error is
-// an [InvalidFile].
+// an [InvalidFile]. A [catalog.Refusal] is about operations that have no position in the file.
 func (s *Service) PrepareFile(ctx context.Context, r Request, view *catalog.View, doc *document.Document, options document.PlanOptions) (*Plan, error) {
 	return run(ctx, newPlan(r, view, nil),
 		s.planFile(doc, options),
+		s.followRenames,
 		s.findEffects,
 	)
 }
@@ -111,7 +113,7 @@ func (s *Service) planFile(doc *document.Document, options document.PlanOptions)
 			return InvalidFile(problems)
 		}
 
-		p.File = file
+		p.File, p.batches = file, file.Commands(MaxFileOps, catalog.NewID)
 		p.setOps(file.Completed())
 		return nil
 	}
@@ -127,7 +129,7 @@ func (s *Service) findEffects(ctx context.Context, p *Plan) error {
 func (s *Service) describe(p *Plan) effects.Change {
 	r := &p.request
 	c := effects.Change{
-		Command: p.command, Before: p.before,
+		Command: p.command, Before: p.before, Networks: p.networks,
 		Caller: r.Caller, Consent: r.Consent, Orphans: r.Orphans, Destinations: r.Destinations,
 		Lookups: s.Lookups, Notifications: s.Notifications,
 	}

@@ -55,7 +55,7 @@ type fixture struct {
 	ready  []wire.Check
 }
 
-func newFixture(t *testing.T) *fixture {
+func newFixture(t *testing.T, configure ...func(*api.Options)) *fixture {
 	t.Helper()
 	c := local{catalog.NewStore()}
 	f := &fixture{t: t, access: access.New(access.Options{Catalog: c}), ready: []wire.Check{{Name: "catalog", OK: true}}}
@@ -65,12 +65,17 @@ func newFixture(t *testing.T) *fixture {
 		return built
 	}
 	unchecked := func(context.Context, *catalog.Package, string) ([]draft.Finding, error) { return nil, nil }
+	public := api.Options{
+		Catalog: c, Table: built, BaseDomain: "base.test", Logger: slog.New(slog.DiscardHandler),
+		Previewer: routingtest.Previewer(t), CheckOrigins: unchecked,
+	}
+	for _, set := range configure {
+		set(&public)
+	}
+
 	f.api = New(Options{
-		Options: api.Options{
-			Catalog: c, Table: built, BaseDomain: "base.test", Logger: slog.New(slog.DiscardHandler),
-			Previewer: routingtest.Previewer(t), CheckOrigins: unchecked,
-		},
-		Access: f.access, Routes: publish.Checker{Table: built},
+		Options: public,
+		Access:  f.access, Routes: publish.Checker{Table: built},
 		SQL: &sql.Runner{}, Status: func() wire.Status { return wire.Status{Name: "n1"} },
 		Ready: func() []wire.Check { return f.ready },
 		Pages: http.NotFoundHandler(),

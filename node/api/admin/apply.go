@@ -165,6 +165,9 @@ func prepareError(err error) error {
 	if problems, ok := errors.AsType[change.InvalidFile](err); ok {
 		return mistakes(problems)
 	}
+	if refusal, ok := errors.AsType[catalog.Refusal](err); ok {
+		return api.Rejected(refusal)
+	}
 	return err
 }
 
