@@ -7,13 +7,10 @@ package missing
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"sync"
 	"time"
 
-	"golang.org/x/time/rate"
-
-	"github.com/tallygate/tallygate/cluster/lib/lru"
+	"github.com/tallygate/tallygate/cluster/lib/ratelimit"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -37,12 +34,12 @@ const (
 type Files struct {
 	transport http.RoundTripper
 	answers   *origin.Cache[string, bool] // whether the file at a URL is missing
+	limits    *ratelimit.Keyed[string]    // by host
 	ended     sync.WaitGroup
 
 	mu      sync.Mutex
-	limits  lru.Unlocked[string, *rate.Limiter] // by host; guarded by mu, like the fields below
-	waiting map[string][]func(isMissing bool)   // by URL
-	count   int                                 // of the functions in waiting
+	waiting map[string][]func(isMissing bool) // by URL; guarded by mu, like the fields below
+	count   int                               // of the functions in waiting
 	closed  bool
 }
 
@@ -51,7 +48,7 @@ func New(transport http.RoundTripper) *Files {
 	return &Files{
 		transport: origin.KeepPauses(origin.NewFetcher(transport, maxPerHost)),
 		answers:   origin.NewCache(origin.CacheOptions[string, bool]{Limit: maxKnown}),
-		limits:    lru.NewUnlocked[string, *rate.Limiter](maxKnown, nil),
+		limits:    ratelimit.NewKeyed[string](perSecond, atOnce, maxKnown),
 		waiting:   map[string][]func(bool){},
 	}
 }
@@ -75,7 +72,7 @@ func (f *Files) ask(location string, wasMissing bool, done func(bool)) bool {
 
 	if f.waiting[location] == nil {
 		// A file may be uploaded at any moment, so ask again about a missing one. But keep room for files that are new.
-		limit := f.limitOf(location)
+		limit := f.limits.For(origin.HostOf(location))
 		if wasMissing && limit.Tokens() < atOnce/2 || !limit.Allow() {
 			return false
 		}
@@ -85,21 +82,6 @@ func (f *Files) ask(location string, wasMissing bool, done func(bool)) bool {
 	f.waiting[location] = append(f.waiting[location], done)
 	f.count++
 	return true
-}
-
-// limitOf returns the limit of a URL's host. The caller holds mu.
-func (f *Files) limitOf(location string) *rate.Limiter {
-	var host string
-	if u, err := url.Parse(location); err == nil {
-		host = u.Host
-	}
-
-	limit, ok := f.limits.Get(host)
-	if !ok {
-		limit = rate.NewLimiter(perSecond, atOnce)
-		f.limits.Add(host, limit)
-	}
-	return limit
 }
 
 // request reports whether the host says that it lacks a file.

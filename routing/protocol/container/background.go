@@ -14,6 +14,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/lru"
+	"github.com/tallygate/tallygate/cluster/lib/ratelimit"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -37,7 +38,8 @@ func (h *Handler) NewLookups() *Lookups {
 	limited := &lookupBudget{
 		Origins: h.origins,
 		pulls:   h.pauses,
-		hosts:   lru.New[string, *hostBudget](maxRegistries),
+		limits:  ratelimit.NewKeyed[string](rate.Every(lookupInterval), lookupBurst, maxRegistries),
+		queues:  lru.New[string, *lookupQueue](maxRegistries),
 		paused:  lru.New[string, time.Time](maxRegistries),
 	}
 	return &Lookups{New(Options{Origins: limited, Vault: h.vault, PlainCredentials: h.plainCredentials})}
@@ -72,14 +74,13 @@ type lookupBudget struct {
 	Origins
 	pulls *pauses // the pauses of pulls; lookups obey them, but never add to them
 
-	hosts  lru.Cache[string, *hostBudget]
-	paused lru.Cache[string, time.Time] // until when, by host
+	limits *ratelimit.Keyed[string]        // by host
+	queues lru.Cache[string, *lookupQueue] // by host
+	paused lru.Cache[string, time.Time]    // until when, by host
 }
 
-// hostBudget is the rate limit at one host.
-type hostBudget struct {
-	limiter *rate.Limiter
-
+// lookupQueue orders the lookups that wait for one host's rate limit.
+type lookupQueue struct {
 	// laterPages lets only one list at a time wait for a page after its first.
 	laterPages *semaphore.Weighted
 
@@ -90,30 +91,28 @@ type hostBudget struct {
 // of four requests to them, and get all requests when nothing else needs any.
 const laterPagePause = 3 * lookupInterval
 
-func newHostBudget() *hostBudget {
-	return &hostBudget{limiter: rate.NewLimiter(rate.Every(lookupInterval), lookupBurst), laterPages: semaphore.NewWeighted(1)}
-}
+func newLookupQueue() *lookupQueue { return &lookupQueue{laterPages: semaphore.NewWeighted(1)} }
 
 // wait blocks until the request may be sent.
-func (b *hostBudget) wait(req *http.Request) error {
+func (q *lookupQueue) wait(req *http.Request, limiter *rate.Limiter) error {
 	isLaterPage := strings.HasSuffix(req.URL.Path, "/tags/list") && req.URL.RawQuery != firstPageQuery
 	if !isLaterPage {
-		b.hasOtherWork.Store(true)
-		return sleep(req, b.limiter.Reserve().Delay())
+		q.hasOtherWork.Store(true)
+		return sleep(req, limiter.Reserve().Delay())
 	}
 
-	if err := b.laterPages.Acquire(req.Context(), 1); err != nil {
+	if err := q.laterPages.Acquire(req.Context(), 1); err != nil {
 		return err
 	}
-	defer b.laterPages.Release(1)
+	defer q.laterPages.Release(1)
 
-	givesWay := b.hasOtherWork.Swap(false)
+	givesWay := q.hasOtherWork.Swap(false)
 	if givesWay {
 		if err := loop.Sleep(req.Context(), laterPagePause); err != nil {
 			return err
 		}
 	}
-	return sleep(req, b.limiter.Reserve().Delay())
+	return sleep(req, limiter.Reserve().Delay())
 }
 
 // Transport implements [Origins].
@@ -131,7 +130,7 @@ func (b *lookupBudget) RoundTrip(req *http.Request) (*http.Response, error) {
 		return pausedResponse(req, left), nil
 	}
 
-	if err := getOrCreate(b.hosts, host, newHostBudget).wait(req); err != nil {
+	if err := getOrCreate(b.queues, host, newLookupQueue).wait(req, b.limits.For(host)); err != nil {
 		return nil, err
 	}
 
