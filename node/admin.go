@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/node/version"
 	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/clientaddress"
+	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/table/publish"
 	"github.com/tallygate/tallygate/routing/tools/draft"
 	"github.com/tallygate/tallygate/ui"
@@ -131,7 +132,8 @@ func (n *adminLayer) apiOptions(importExport *importexport.Handler) api.Options 
 
 // originChecks returns what asks origins whether they have a package's content.
 func (n *adminLayer) originChecks() *draft.Origins {
-	return &draft.Origins{Images: n.images, Python: n.index, Gateway: n.previewer, Transport: n.origins.Transport()}
+	client := origin.NewClient(n.origins.Transport(), origin.Policy{})
+	return &draft.Origins{Images: n.images, Python: n.index, Gateway: n.previewer, Client: client}
 }
 
 // newPages returns the admin pages. apiFor returns the API as the user of a session sees it.

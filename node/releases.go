@@ -49,7 +49,7 @@ func (n *clusterLayer) newReleases(c *cluster.Cluster, origins *origin.Pool) rel
 	reader := releases.NewReader(releases.Options{
 		Store:     store,
 		API:       api,
-		Pages:     origin.KeepPauses(transport),
+		Pages:     transport,
 		Files:     origins.Transport(),
 		OnRequest: !n.settings.PublicCounts,
 		Logger:    store.Logger,

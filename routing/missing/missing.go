@@ -32,10 +32,10 @@ const (
 
 // Files finds out whether files are missing. It is safe for concurrent use.
 type Files struct {
-	transport http.RoundTripper
-	answers   *origin.Cache[string, bool] // whether the file at a URL is missing
-	limits    *ratelimit.Keyed[string]    // by host
-	ended     sync.WaitGroup
+	client  *origin.Client
+	answers *origin.Cache[string, bool] // whether the file at a URL is missing
+	limits  *ratelimit.Keyed[string]    // by host
+	ended   sync.WaitGroup
 
 	mu      sync.Mutex
 	waiting map[string][]func(isMissing bool) // by URL; guarded by mu, like the fields below
@@ -46,10 +46,10 @@ type Files struct {
 // New returns a Files that asks hosts through a transport, which must not follow redirects.
 func New(transport http.RoundTripper) *Files {
 	return &Files{
-		transport: origin.KeepPauses(origin.NewFetcher(transport, maxPerHost)),
-		answers:   origin.NewCache(origin.CacheOptions[string, bool]{Limit: maxKnown}),
-		limits:    ratelimit.NewKeyed[string](perSecond, atOnce, maxKnown),
-		waiting:   map[string][]func(bool){},
+		client:  origin.NewClient(transport, origin.Policy{PerHost: maxPerHost, Pauses: true}),
+		answers: origin.NewCache(origin.CacheOptions[string, bool]{Limit: maxKnown}),
+		limits:  ratelimit.NewKeyed[string](perSecond, atOnce, maxKnown),
+		waiting: map[string][]func(bool){},
 	}
 }
 
@@ -89,12 +89,12 @@ func (f *Files) request(location string) (isMissing bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), Wait)
 	defer cancel()
 
-	status, err := origin.FileStatus(ctx, f.transport, location)
+	answer, err := f.client.Check(ctx, location)
 	switch {
-	case status == http.StatusNotFound, status == http.StatusGone:
+	case answer.Missing():
 		f.answers.Put(location, true, missingFor)
 		return true
-	case err == nil && status < http.StatusBadRequest:
+	case err == nil && answer.Status < http.StatusBadRequest:
 		f.answers.Put(location, false, presentFor)
 	}
 	return false

@@ -3,7 +3,6 @@ package origin
 import (
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -182,7 +181,7 @@ func cutPath(entry string) (origin, path string) {
 }
 
 // check sends a HEAD request to a host. It bypasses [Pool.Transport], which records the outcome of every request, so that a check
-// that tries both https and http counts only once.
+// that tries both https and http counts only once. It uses no [Client], because a pause would hide that a host has recovered.
 func (p *Pool) check(ctx context.Context, w *watch) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, checkTimeout, ErrTimeout)
 	defer cancel()
@@ -198,18 +197,16 @@ func (p *Pool) check(ctx context.Context, w *watch) error {
 }
 
 func (p *Pool) checkURL(ctx context.Context, url string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodHead, url, nil)
+	req, err := newCheckRequest(ctx, http.MethodHead, url, nil)
 	if err != nil {
 		return err
 	}
-	req.Header.Set("User-Agent", "tallygate-check")
 	resp, err := p.send(req)
 	if err != nil {
 		err = timedOut(ctx, err)
 		p.metrics.checks.WithLabelValues(outcome(0, err)).Inc()
 		return err
 	}
-	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, 4<<10))
 	_ = resp.Body.Close()
 	p.metrics.checks.WithLabelValues(outcome(resp.StatusCode, nil)).Inc()
 	if !healthy(resp.StatusCode) {

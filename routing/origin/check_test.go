@@ -31,6 +31,7 @@ func TestCheckAcceptsStatusBelow500(t *testing.T) {
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				assert.Equal(t, http.MethodHead, r.Method, "method of the check")
 				assert.Equal(t, "/", r.URL.Path, "path of the check")
+				assert.Equal(t, "1", r.Header.Get("Dnt"), "header DNT, without which another gateway would count the check")
 
 				w.WriteHeader(tt.status)
 			}))

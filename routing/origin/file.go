@@ -3,9 +3,9 @@ package origin
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"time"
 )
 
@@ -16,57 +16,69 @@ const (
 	fileTimeout = 10 * time.Second // with all redirects
 )
 
-// FileStatus returns the HTTP status of a file's URL after redirects, or zero if the status is unknown. See [RequestFile].
-func FileStatus(ctx context.Context, transport http.RoundTripper, url string) (status int, err error) {
-	a, err := RequestFile(ctx, transport, url)
-	return a.Status, err
-}
-
-// RequestFile checks whether a file can be downloaded. If a HEAD request fails, it requests the first byte with GET, because some
+// Check finds out whether a file can be downloaded. If a HEAD request fails, it requests the first byte with GET, because some
 // origins only answer GET, and only a GET response explains an error in its body. An error means that the origin didn't respond,
 // or that the gateway isn't allowed to contact it.
-func RequestFile(ctx context.Context, transport http.RoundTripper, url string) (Answer, error) {
-	a, err := requestFile(ctx, transport, http.MethodHead, url)
+func (c *Client) Check(ctx context.Context, address string) (Answer, error) {
+	a, err := c.checkWith(ctx, http.MethodHead, address, nil)
 	if err == nil && (a.Served() || a.Status == http.StatusTooManyRequests) {
 		return a, nil
 	}
-	return requestFile(ctx, transport, http.MethodGet, url)
+	return c.checkWith(ctx, http.MethodGet, address, http.Header{"Range": {"bytes=0-0"}})
 }
 
-func requestFile(ctx context.Context, transport http.RoundTripper, method, url string) (a Answer, err error) {
+func (c *Client) checkWith(ctx context.Context, method, address string, header http.Header) (Answer, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, fileTimeout, ErrTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, url, nil)
+	req, err := newCheckRequest(ctx, method, address, header)
 	if err != nil {
-		return a, err
+		return Answer{}, err
 	}
-	// Other gateways don't count requests with Do Not Track.
-	req.Header = http.Header{"User-Agent": {CheckAgent}, "Dnt": {"1"}}
-	if method == http.MethodGet {
-		req.Header.Set("Range", "bytes=0-0")
-	}
-	redirected := false
-	resp, err := Follow(transport, req, func(next *http.Request) bool {
-		redirected = true
-		if a.Host = next.URL.Host; SameServer(req.URL, next.URL) {
-			a.Host = ""
-		}
-		return true
-	})
-	if err != nil && redirected { // The origin itself responded; only following its redirect failed.
-		a.Silent, a.RedirectErr = Unreachable(err), err
-		return a, nil
-	}
-	if err != nil {
-		return a, err
-	}
-	defer resp.Body.Close()
 
-	host := a.Host
-	a = AnswerOf(resp)
-	a.Host = host
-	_, _ = io.CopyN(io.Discard, resp.Body, maxReason) // so that the connection can be reused
+	last := req.URL
+	resp, err := c.followUntil(req, func(target *url.URL) bool {
+		last = target
+		return false
+	})
+
+	var a Answer
+	wasRedirected := last != req.URL
+	switch {
+	case err == nil:
+		a = AnswerOf(resp)
+		_ = resp.Body.Close()
+	case wasRedirected: // The origin itself responded; only following its redirect failed.
+		a = Answer{Silent: Unreachable(err), RedirectErr: err}
+	default:
+		return Answer{}, err
+	}
+
+	if !SameServer(req.URL, last) {
+		a.Host = last.Host
+	}
 	return a, nil
+}
+
+// GetUncounted is like [Client.Get], for a check that needs the content. Like [Client.Check], it doesn't count as a download.
+func (c *Client) GetUncounted(ctx context.Context, address string, header http.Header) (*http.Response, error) {
+	req, err := newCheckRequest(ctx, http.MethodGet, address, header)
+	if err != nil {
+		return nil, err
+	}
+	return Follow(c, req, MaxRedirects, nil)
+}
+
+// newCheckRequest returns a request that an origin can tell from a download. Other gateways don't count requests with Do Not Track.
+func newCheckRequest(ctx context.Context, method, address string, header http.Header) (*http.Request, error) {
+	req, err := newRequest(ctx, method, address, header)
+	if err != nil {
+		return nil, err
+	}
+
+	req.Header.Set("User-Agent", CheckAgent)
+	req.Header.Set("Dnt", "1")
+	req.Header.Del("Via") // a check should get the answer that a client gets, and some hosts treat proxies differently
+	return req, nil
 }
 
 // Unreachable reports whether a request failed because the host didn't respond.

@@ -146,7 +146,7 @@ func TestAnswersToRequestsForFiles(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				answer, err := RequestFile(t.Context(), tt.origin.transport(t), "https://a.example"+tt.path)
+				answer, err := NewClient(tt.origin.transport(t), Policy{}).Check(t.Context(), "https://a.example"+tt.path)
 				if tt.fails {
 					assert.Error(t, err)
 				} else {
@@ -207,12 +207,13 @@ func TestProblemsOfOriginsAreTold(t *testing.T) {
 
 func TestRedirectThatMayNotBeFollowedIsNoRefusal(t *testing.T) {
 	for cause, want := range map[error]bool{ErrTimeout: true, ErrPrivateAddress: false, ErrUnresolved: false} {
-		a, err := RequestFile(t.Context(), roundTripFunc(func(r *http.Request) (*http.Response, error) {
+		client := NewClient(roundTripFunc(func(r *http.Request) (*http.Response, error) {
 			if r.URL.Host == "cdn.example" {
 				return nil, &url.Error{Err: cause}
 			}
 			return &http.Response{StatusCode: http.StatusFound, Header: http.Header{"Location": {"https://cdn.example/"}}, Body: http.NoBody, Request: r}, nil
-		}), "https://a.example/")
+		}), Policy{})
+		a, err := client.Check(t.Context(), "https://a.example/")
 		require.NoError(t, err, "%v", cause)
 		assert.ErrorIs(t, a.RedirectErr, cause)
 		assert.Equal(t, Answer{Host: "cdn.example", Silent: want, RedirectErr: a.RedirectErr}, a, "%v: answer", cause)

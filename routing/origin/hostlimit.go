@@ -8,8 +8,7 @@ import (
 )
 
 // HostLimit gives each host the same amount of something, such as requests in progress or bytes of memory. Hosts share nothing,
-// so one that hangs delays only its own work. [Places] is for work that also needs a limit on the total. A HostLimit is safe for
-// concurrent use.
+// so one that hangs delays only its own work. It is safe for concurrent use.
 type HostLimit struct {
 	each int64
 

@@ -3,8 +3,9 @@ package origin
 import (
 	"net/http"
 	"strconv"
-	"sync"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/lru"
 )
 
 const (
@@ -12,49 +13,43 @@ const (
 	maxPauses    = 1024
 )
 
-// KeepPauses returns a transport that honors Retry-After. After a host responds with 429 or 503, the transport stops contacting
-// the host for the given time, and answers requests itself with the same status.
-func KeepPauses(next http.RoundTripper) http.RoundTripper {
-	return &pauses{next: next, hosts: map[string]pause{}}
-}
-
-type pauses struct {
-	next http.RoundTripper
-
-	mu    sync.Mutex // guards hosts
-	hosts map[string]pause
-}
+// pauses remembers the hosts that have asked to be left alone; see [Policy.Pauses]. A nil *pauses remembers none.
+type pauses struct{ hosts lru.Cache[string, pause] }
 
 type pause struct {
 	status int
 	until  time.Time
 }
 
-// RoundTrip implements [http.RoundTripper].
-func (t *pauses) RoundTrip(req *http.Request) (*http.Response, error) {
-	t.mu.Lock()
-	p := t.hosts[req.URL.Host]
-	t.mu.Unlock()
-	if left := time.Until(p.until); left > 0 {
-		if req.Body != nil {
-			_ = req.Body.Close()
-		}
-		return &http.Response{
-			Status: strconv.Itoa(p.status) + " " + http.StatusText(p.status), StatusCode: p.status, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-			Header: http.Header{"Retry-After": {strconv.Itoa(int(left/time.Second) + 1)}}, Body: http.NoBody, Request: req,
-		}, nil
+func newPauses() *pauses { return &pauses{lru.New[string, pause](maxPauses)} }
+
+// observe begins a pause if a host's response asks for one.
+func (p *pauses) observe(host string, resp *http.Response) {
+	isRefusal := resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusServiceUnavailable
+	if p == nil || !isRefusal {
+		return
 	}
-	resp, err := t.next.RoundTrip(req)
-	if err != nil || resp.StatusCode != http.StatusTooManyRequests && resp.StatusCode != http.StatusServiceUnavailable {
-		return resp, err
-	}
+
 	if wait := RetryAfter(resp); wait > 0 {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		if len(t.hosts) >= maxPauses {
-			clear(t.hosts)
-		}
-		t.hosts[req.URL.Host] = pause{resp.StatusCode, time.Now().Add(min(wait, longestPause))}
+		p.hosts.Add(host, pause{resp.StatusCode, time.Now().Add(min(wait, longestPause))})
 	}
-	return resp, nil
+}
+
+// refusalOf returns the response that stands in for the host's own during a pause, or nil if the request may be sent.
+func (p *pauses) refusalOf(req *http.Request) *http.Response {
+	if p == nil {
+		return nil
+	}
+
+	current, _ := p.hosts.Get(req.URL.Host)
+	left := time.Until(current.until)
+	if left <= 0 {
+		return nil
+	}
+
+	return &http.Response{
+		Status: strconv.Itoa(current.status) + " " + http.StatusText(current.status), StatusCode: current.status,
+		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
+		Header: http.Header{"Retry-After": {strconv.Itoa(int(left/time.Second) + 1)}}, Body: http.NoBody, Request: req,
+	}
 }

@@ -2,8 +2,8 @@
 // gateway's requests use it.
 //
 // Owners choose origins, so they are not trusted: IP addresses are checked when a connection is
-// made, each step has a time limit, and redirects are not followed. The caller decides what to
-// send, and whether to try another origin.
+// made, and each step has a time limit. [Pool.Transport] sends single requests. A [Client] adds redirects, and a [Policy] that keeps
+// one host from delaying the others. The caller decides what to send, and whether to try another origin.
 //
 // A [Pool] also knows which origins are down, from its requests and from health checks, so that traffic can move to a failover
 // origin and back. For a host with health checks, error responses to other requests are ignored, because many owners may share

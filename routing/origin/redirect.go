@@ -3,7 +3,6 @@ package origin
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -86,32 +85,44 @@ func Next(resp *http.Response) (*http.Request, error) {
 	return next, nil
 }
 
-// maxRedirects is how many redirects [Follow] follows.
-const maxRedirects = 10
+// nextAsClients is like [Next], but accepts spaces in the location, as curl and browsers do. Some servers don't escape them.
+func nextAsClients(resp *http.Response) (*http.Request, error) {
+	escaped := *resp
+	escaped.Header = http.Header{"Location": {strings.ReplaceAll(resp.Header.Get("Location"), " ", "%20")}}
+	return Next(&escaped)
+}
 
-// Follow sends a request and follows its redirects by the rules of [Next]. It returns the last response, whose body the caller
-// closes. If onward isn't nil, Follow calls it before each further request. If onward returns false, Follow stops and returns the
-// redirect response.
-func Follow(transport http.RoundTripper, req *http.Request, onward func(next *http.Request) bool) (*http.Response, error) {
-	for range maxRedirects + 1 {
+// MaxRedirects is how many redirects in a row a [Client] follows.
+const MaxRedirects = 10
+
+// Follow sends a request and follows up to limit redirects by the rules of [Next], except that a location may contain spaces. It
+// returns the last response, whose body the caller closes. [http.Request.Response] leads from there to the earlier ones. If
+// shouldFollow isn't nil, Follow calls it with each redirect, and returns the first redirect for which the result is false.
+//
+// It is for transports with their own rules for pauses, such as those of registries. Other code uses a [Client].
+func Follow(transport http.RoundTripper, req *http.Request, limit int, shouldFollow func(redirect *http.Response) bool) (*http.Response, error) {
+	for range limit + 1 {
 		resp, err := transport.RoundTrip(req)
 		if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" { // the error names only an IP address
 			return nil, fmt.Errorf("connect to %s: %w", req.URL.Host, err)
 		}
-		if err != nil || !IsRedirect(resp.StatusCode) {
-			return resp, err
-		}
-
-		if req, err = Next(resp); err == nil && onward != nil && !onward(req) {
-			return resp, nil
-		}
-		_, _ = io.CopyN(io.Discard, resp.Body, 4<<10) // so that the connection can be reused
-		_ = resp.Body.Close()
 		if err != nil {
 			return nil, err
 		}
+
+		isLast := !IsRedirect(resp.StatusCode) || shouldFollow != nil && !shouldFollow(resp)
+		if isLast {
+			return resp, nil
+		}
+
+		// The body may never end, so it isn't read. net/http drains a short one in the background, and reuses the connection.
+		_ = resp.Body.Close()
+		if req, err = nextAsClients(resp); err != nil {
+			return nil, err
+		}
+		req.Response = resp
 	}
-	return nil, fmt.Errorf("%w: more than %d in a row", ErrBadRedirect, maxRedirects)
+	return nil, fmt.Errorf("%w: more than %d in a row", ErrBadRedirect, limit)
 }
 
 // AppendNotice appends the text of a redirect to dst, without a newline. It is for people

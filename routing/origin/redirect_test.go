@@ -170,10 +170,10 @@ func TestFollow(t *testing.T) {
 	defer server.Close()
 	pool := New(Options{AllowPrivate: true})
 	defer pool.CloseIdle()
-	follow := func(path string, allow func(*http.Request) bool) (string, error) {
+	follow := func(path string, allow func(*http.Response) bool) (string, error) {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+path, nil)
 		require.NoError(t, err)
-		resp, err := Follow(pool.Transport(), req, allow)
+		resp, err := Follow(pool.Transport(), req, MaxRedirects, allow)
 		if err != nil {
 			return "", err
 		}
@@ -183,7 +183,7 @@ func TestFollow(t *testing.T) {
 	if got, err := follow("/a", nil); got != "/end 418" {
 		t.Errorf("got %q, %v; want /end 418", got, err)
 	}
-	if got, err := follow("/a", func(next *http.Request) bool { return next.URL.Path != "/end" }); got != "/b 302" {
+	if got, err := follow("/a", func(r *http.Response) bool { return r.Header.Get("Location") != "/end" }); got != "/b 302" {
 		t.Errorf("stopped by the caller: got %q, %v; want /b 302", got, err)
 	}
 	if _, err := follow("/loop", nil); !errors.Is(err, ErrBadRedirect) {

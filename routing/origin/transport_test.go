@@ -323,7 +323,7 @@ func TestTransportNamesWhyAConnectionFails(t *testing.T) {
 		"no TLS":              {server: plain, handshake: true},
 		"closed port":         {server: closed, refused: true},
 	} {
-		_, err := RequestFile(t.Context(), pool.Transport(), "https://"+tt.server.Listener.Addr().String())
+		_, err := NewClient(pool.Transport(), Policy{}).Check(t.Context(), "https://"+tt.server.Listener.Addr().String())
 
 		assert.Equal(t, tt.refused, RefusesConnection(err), "%s: whether %v is a refusal", name, err)
 		assert.Equal(t, tt.handshake, errors.As(err, new(*HandshakeError)), "%s: whether %v is a failed handshake", name, err)

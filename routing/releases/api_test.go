@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 )
 
@@ -143,7 +144,7 @@ func TestOutageIsNotAProjectWithoutReleases(t *testing.T) {
 		"429": {latestFails: true, feedFails: true},
 		"500": {latestFails: true, feedFails: true},
 	} {
-		host := pages{p.Page() + "/latest": status, p.Page() + ".atom": status}
+		host := origin.NewClient(pages{p.Page() + "/latest": status, p.Page() + ".atom": status}, origin.Policy{})
 
 		_, err := p.Marked(t.Context(), host)
 		assert.Equal(t, want.latestFails, err != nil, "status %s: whether reading the latest release fails: %v", status, err)

@@ -42,13 +42,13 @@ func (r *Reader) requirePublic(ctx context.Context, p Project) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 
-	tags, _, err := p.Feed(ctx, r.opts.Pages, r.opts.Now())
+	tags, _, err := p.Feed(ctx, r.pageClient, r.opts.Now())
 	if err != nil || tags != nil {
 		return err
 	}
 
 	// A host may have its feeds switched off.
-	marked, err := p.Marked(ctx, r.opts.Pages)
+	marked, err := p.Marked(ctx, r.pageClient)
 	if err == nil && marked == "" {
 		return webapi.ErrMissing
 	}

@@ -326,21 +326,17 @@ var (
 const MaxPage = 4 << 20
 
 // Marked returns the tag of the release that the host calls the latest, or "" if the host marks no release.
-func (p Project) Marked(ctx context.Context, transport http.RoundTripper) (tag string, err error) {
+func (p Project) Marked(ctx context.Context, client *origin.Client) (tag string, err error) {
 	at := p.Page() + "/latest"
 	if p.OnGitLab() {
 		at = p.Page() + "/permalink/latest"
 	}
-	req, err := request(ctx, at)
-	if err != nil {
-		return "", err
-	}
-	resp, err := origin.Follow(transport, req, func(next *http.Request) bool {
+	resp, err := client.GetUntil(ctx, at, func(target *url.URL) bool {
 		// A project that was renamed redirects to its new address first.
-		if m := releasePath.FindStringSubmatch(next.URL.Path); m != nil && m[1] != "permalink/latest" {
+		if m := releasePath.FindStringSubmatch(target.Path); m != nil && m[1] != "permalink/latest" {
 			tag = m[1]
 		}
-		return tag == ""
+		return tag != ""
 	})
 	if err != nil {
 		return "", err
@@ -357,8 +353,8 @@ func (p Project) Marked(ctx context.Context, transport http.RoundTripper) (tag s
 
 // Feed returns the tags of the newest releases, with "" for releases that aren't published yet. state changes whenever these
 // entries change. tags is nil if there is no feed.
-func (p Project) Feed(ctx context.Context, transport http.RoundTripper, now time.Time) (tags []string, state string, err error) {
-	feed, err := ReadText(ctx, transport, p.Page()+".atom", MaxPage)
+func (p Project) Feed(ctx context.Context, client *origin.Client, now time.Time) (tags []string, state string, err error) {
+	feed, err := ReadText(ctx, client, p.Page()+".atom", MaxPage)
 	for _, entry := range strings.Split(feed, "<entry")[1:] {
 		tag := ""
 		if link := feedLink.FindStringSubmatch(entry); link != nil {
@@ -387,8 +383,8 @@ func TagOf(link string) string {
 }
 
 // ReadText returns up to limit bytes at a URL, or "" if there is nothing.
-func ReadText(ctx context.Context, transport http.RoundTripper, at string, limit int64) (string, error) {
-	resp, err := get(ctx, transport, at)
+func ReadText(ctx context.Context, client *origin.Client, at string, limit int64) (string, error) {
+	resp, err := client.Get(ctx, at, nil)
 	if err != nil {
 		return "", err
 	}
@@ -398,22 +394,6 @@ func ReadText(ctx context.Context, transport http.RoundTripper, at string, limit
 	}
 	data, err := io.ReadAll(io.LimitReader(resp.Body, limit))
 	return string(data), err
-}
-
-func get(ctx context.Context, transport http.RoundTripper, at string) (*http.Response, error) {
-	req, err := request(ctx, at)
-	if err != nil {
-		return nil, err
-	}
-	return origin.Follow(transport, req, nil)
-}
-
-func request(ctx context.Context, at string) (*http.Request, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at, nil)
-	if err == nil {
-		req.Header = http.Header{"User-Agent": {"tallygate"}, "Via": {origin.Via(nil)}}
-	}
-	return req, err
 }
 
 var errTooManyRequests = errors.New("the host answered 429")

@@ -57,8 +57,10 @@ const (
 // API's rate limit unless something has changed. Once a day, all releases and advisories are read. For installers and
 // repositories, the newest releases are also read hourly.
 type Reader struct {
-	opts  Options
-	lists *Lists
+	opts       Options
+	lists      *Lists
+	pageClient *origin.Client
+	fileClient *origin.Client
 
 	inRound  *origin.HostLimit
 	timedOut lru.Cache[string, time.Time] // by host: when it last didn't send a file in time
@@ -106,7 +108,14 @@ func NewReader(o Options) *Reader {
 	if o.Now == nil {
 		o.Now = wallClock
 	}
-	return &Reader{opts: o, lists: NewLists(o.Store, nil), inRound: origin.NewHostLimit(1), timedOut: lru.New[string, time.Time](maxLists)}
+	return &Reader{
+		opts:       o,
+		lists:      NewLists(o.Store, nil),
+		pageClient: origin.NewClient(o.Pages, origin.Policy{Pauses: true}),
+		fileClient: origin.NewClient(o.Files, origin.Policy{}),
+		inRound:    origin.NewHostLimit(1),
+		timedOut:   lru.New[string, time.Time](maxLists),
+	}
 }
 
 // Run keeps the lists up to date until ctx is canceled. It runs only on the leader.

@@ -89,10 +89,10 @@ var errNoReleases = errors.New("the project has no public releases")
 func (r *Reader) look(ctx context.Context, p Project) (marked, seen string, tags []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	if marked, err = p.Marked(ctx, r.opts.Pages); err != nil {
+	if marked, err = p.Marked(ctx, r.pageClient); err != nil {
 		return "", "", nil, err
 	}
-	tags, state, err := p.Feed(ctx, r.opts.Pages, r.opts.Now())
+	tags, state, err := p.Feed(ctx, r.pageClient, r.opts.Now())
 	if err == nil && marked == "" && tags == nil {
 		err = errNoReleases
 	}

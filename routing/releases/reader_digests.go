@@ -165,7 +165,7 @@ func (r *Reader) download(ctx context.Context, at string, size int64, to io.Writ
 		}
 	}()
 
-	resp, err := get(ctx, r.opts.Files, at)
+	resp, err := r.fileClient.Get(ctx, at, nil)
 	if err != nil {
 		return "", err
 	}

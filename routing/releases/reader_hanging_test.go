@@ -34,7 +34,7 @@ func TestAForgeThatHangsDelaysNoOtherForge(t *testing.T) {
 		}
 		l := newLeader(t, urls...)
 		l.release("v1.0.0", "a.tgz")
-		l.opts.Pages = hangingHost{l.forge}
+		l.pageClient = origin.NewClient(hangingHost{l.forge}, origin.Policy{})
 
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -66,7 +66,7 @@ func TestARoundWaitsOnceForAHostOfFiles(t *testing.T) {
 	}
 
 	files := new(timingOut)
-	l.opts.Files = files
+	l.fileClient = origin.NewClient(files, origin.Policy{})
 	l.after(day)
 	assert.EqualValues(t, 1, files.requests.Load())
 }

@@ -76,6 +76,7 @@ const (
 // Checker checks files while this node is the leader. Only [Checker.Run] uses its state.
 type Checker struct {
 	opts    Options
+	client  *origin.Client
 	clients *useragent.Recognizer
 	files   []*file // most downloaded first
 	hosts   map[string]*host
@@ -113,7 +114,15 @@ type host struct {
 }
 
 // New returns a checker.
-func New(o Options) *Checker { return &Checker{opts: o, clients: useragent.New()} }
+func New(o Options) *Checker {
+	return &Checker{opts: o, client: newClient(o.Origins.Transport()), clients: useragent.New()}
+}
+
+// newClient returns the client for checks. It has no limits and no pauses, because each kind of check paces its own requests, and
+// must see what a host really answers.
+func newClient(transport http.RoundTripper) *origin.Client {
+	return origin.NewClient(transport, origin.Policy{})
+}
 
 // Run checks files until ctx ends.
 func (c *Checker) Run(ctx context.Context, _ uint64) error {
@@ -306,7 +315,7 @@ func (c *Checker) check(ctx context.Context, f *file, now time.Time) {
 		c.record(f, 0, now, now)
 		return
 	}
-	status, err := origin.FileStatus(ctx, c.opts.Origins.Transport(), f.location)
+	answer, err := c.client.Check(ctx, f.location)
 	switch {
 	case ctx.Err() != nil:
 		return
@@ -319,21 +328,21 @@ func (c *Checker) check(ctx context.Context, f *file, now time.Time) {
 	}
 	c.answered(f.host, now)
 	switch {
-	case status == http.StatusNotFound || status == http.StatusGone:
+	case answer.Missing():
 		if f.missing.IsZero() {
 			f.missing, f.next = now, now.Add(confirmInterval)
 		} else if f.existed || f.status != 0 || !f.anything {
 			f.next = now.Add(recheckInterval)
-			c.record(f, status, f.missing, now)
+			c.record(f, answer.Status, f.missing, now)
 		}
-	case status >= 200 && status < 300 || status == http.StatusRequestedRangeNotSatisfiable: // an empty file has no first byte
+	case answer.Served():
 		f.missing, f.existed = time.Time{}, true
 		c.record(f, 0, now, now)
 	default: // The origin may give this response only to the gateway, and still serve clients.
 		if f.status == 0 {
 			f.missing = time.Time{}
 		}
-		if status == http.StatusTooManyRequests {
+		if answer.Status == http.StatusTooManyRequests {
 			c.hosts[f.host].next = now.Add(checkInterval)
 		}
 	}

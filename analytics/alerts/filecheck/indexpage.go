@@ -50,13 +50,7 @@ func (t *Tester) askIndex(ctx context.Context, address, fileName string) int {
 }
 
 func (t *Tester) readIndex(ctx context.Context, address string) indexPage {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
-	if err != nil {
-		return indexPage{status: noAnswer}
-	}
-	req.Header = http.Header{"User-Agent": {origin.CheckAgent}, "Dnt": {"1"}, "Accept": {"text/html, */*;q=0.1"}}
-
-	resp, err := origin.Follow(t.opts.Transport, req, func(*http.Request) bool { return true })
+	resp, err := t.client.GetUncounted(ctx, address, http.Header{"Accept": {"text/html, */*;q=0.1"}})
 	if err != nil {
 		return indexPage{status: statusOfError(err)}
 	}

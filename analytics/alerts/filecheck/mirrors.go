@@ -86,6 +86,7 @@ func (c *Checker) mirroredFiles(ctx context.Context) []*mirroredFile {
 // mirror, which may keep only recent releases. Only run uses its state.
 type mirrors struct {
 	pool      *origin.Pool
+	client    *origin.Client
 	files     []*mirroredFile
 	paused    map[string]time.Time // until when a mirror that fails gets no requests, by [origin.Key]
 	hasServed map[fileSetKey]bool  // whether a mirror has ever given the gateway a file of a package
@@ -93,7 +94,10 @@ type mirrors struct {
 }
 
 func newMirrors(pool *origin.Pool) *mirrors {
-	return &mirrors{pool: pool, paused: map[string]time.Time{}, hasServed: map[fileSetKey]bool{}, updates: make(chan []*mirroredFile, 1)}
+	return &mirrors{
+		pool: pool, client: newClient(pool.Transport()),
+		paused: map[string]time.Time{}, hasServed: map[fileSetKey]bool{}, updates: make(chan []*mirroredFile, 1),
+	}
 }
 
 // run requests one file after another until ctx ends.
@@ -160,7 +164,7 @@ func (m *mirrors) due(now time.Time) (due *mirroredFile) {
 
 // check requests a file from its mirror.
 func (m *mirrors) check(ctx context.Context, f *mirroredFile, now time.Time) {
-	answer, err := origin.RequestFile(ctx, m.pool.Transport(), f.url)
+	answer, err := m.client.Check(ctx, f.url)
 	if ctx.Err() != nil {
 		return
 	}

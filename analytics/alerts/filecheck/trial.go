@@ -60,11 +60,14 @@ type TesterOptions struct {
 // A Tester is safe for concurrent use.
 type Tester struct {
 	opts    TesterOptions
+	client  *origin.Client
 	clients *useragent.Recognizer
 }
 
 // NewTester returns a tester.
-func NewTester(o TesterOptions) *Tester { return &Tester{opts: o, clients: useragent.New()} }
+func NewTester(o TesterOptions) *Tester {
+	return &Tester{opts: o, client: newClient(o.Transport), clients: useragent.New()}
+}
 
 // Move is a change of a package that may send its downloads elsewhere.
 type Move struct {

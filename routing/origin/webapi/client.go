@@ -166,7 +166,7 @@ func (c *Client) request(ctx context.Context, path string, into any) (http.Heade
 	if c.Token != "" && strings.HasPrefix(path, c.API+"/") {
 		req.Header.Set("Authorization", "Bearer "+c.Token)
 	}
-	resp, err := origin.Follow(c.Transport, req, nil) // a renamed repository redirects
+	resp, err := origin.Follow(c.Transport, req, origin.MaxRedirects, nil) // a renamed repository redirects
 	if err != nil {
 		return nil, err
 	}

@@ -149,7 +149,7 @@ func (a *anonymousAuth) leadsToPage(resp *http.Response) bool {
 
 		ctx, cancel := context.WithTimeout(origin.IgnoreFailures(next.Context()), pageWait)
 		defer cancel()
-		resp, err = follow(a.transport, next.WithContext(ctx), maxRedirects, func(*http.Response) bool { return true })
+		resp, err = follow(a.transport, next.WithContext(ctx), maxRedirects, nil)
 		if err != nil {
 			return false // clients may reach a registry's storage although this node doesn't
 		}
@@ -247,7 +247,7 @@ func (a *anonymousAuth) fetchToken(ctx context.Context, key tokenKey) (tokenAnsw
 		return tokenAnswer{}, badAnswer("its token server has an invalid URL")
 	}
 	req.Header = http.Header{"User-Agent": {userAgent}, "Accept": {"application/json"}}
-	resp, err := follow(a.transport, req, maxTokenHops, func(*http.Response) bool { return true })
+	resp, err := follow(a.transport, req, maxTokenHops, nil)
 	if err != nil {
 		return tokenAnswer{}, fmt.Errorf("token server: %w", err)
 	}

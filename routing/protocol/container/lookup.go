@@ -188,7 +188,7 @@ func (h *Handler) followStorage(resp *http.Response) (*http.Response, error) {
 	if err != nil {
 		return nil, fmt.Errorf("follow the registry's redirect: %w", err)
 	}
-	return follow(h.pauses.as(0), next, maxRedirects, func(*http.Response) bool { return true })
+	return follow(h.pauses.as(0), next, maxRedirects, nil)
 }
 
 // ownPull returns a pull of t from a package's image that the gateway makes for itself, without a client.

@@ -1,6 +1,7 @@
 package container
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"strings"
@@ -8,27 +9,13 @@ import (
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
-// follow sends a request, and follows each redirect for which the function "inside" returns true. hops is the maximum number of
-// redirects.
-func follow(transport http.RoundTripper, req *http.Request, hops int, inside func(*http.Response) bool) (*http.Response, error) {
-	for {
-		resp, err := transport.RoundTrip(req)
-		if err != nil || !origin.IsRedirect(resp.StatusCode) || !inside(resp) {
-			return resp, err
-		}
-
-		hops--
-		if hops < 0 {
-			discard(resp)
-			return nil, badAnswer("it redirects without end")
-		}
-
-		req, err = origin.Next(resp)
-		discard(resp)
-		if err != nil {
-			return nil, badAnswer("%w", err)
-		}
+// follow is [origin.Follow], but reports a redirect that can't be followed as the registry's fault.
+func follow(transport http.RoundTripper, req *http.Request, limit int, shouldFollow func(*http.Response) bool) (*http.Response, error) {
+	resp, err := origin.Follow(transport, req, limit, shouldFollow)
+	if errors.Is(err, origin.ErrBadRedirect) {
+		return nil, badAnswer("%w", err)
 	}
+	return resp, err
 }
 
 // discard closes a response's body. It reads short ones first, so that the connection can be

@@ -27,10 +27,10 @@ const (
 
 // Indexes fetches and caches indexes. It is safe for concurrent use.
 type Indexes struct {
-	fetcher *origin.Fetcher
-	cache   *origin.Cache[string, fetched] // by URL
-	logger  *slog.Logger
-	now     func() time.Time
+	client *origin.Client
+	cache  *origin.Cache[string, fetched] // by URL
+	logger *slog.Logger
+	now    func() time.Time
 }
 
 // fetched is an origin's response.
@@ -41,7 +41,7 @@ type fetched struct {
 
 // New returns an Indexes that fetches through transport, which follows no redirects.
 func New(transport http.RoundTripper, logger *slog.Logger) *Indexes {
-	c := &Indexes{fetcher: origin.NewFetcher(transport, maxPerHost), logger: logger, now: time.Now}
+	c := &Indexes{client: origin.NewClient(transport, origin.Policy{PerHost: maxPerHost}), logger: logger, now: time.Now}
 	c.cache = origin.NewCache(origin.CacheOptions[string, fetched]{
 		Limit: maxCachedBytes, Pause: retryAfter, Now: func() time.Time { return c.now() },
 		Size: func(at string, f fetched) int64 {
@@ -106,7 +106,7 @@ func (c *Indexes) get(ctx context.Context, at string, maxAge, waitAgain time.Dur
 
 // fetch requests an index from its origin.
 func (c *Indexes) fetch(ctx context.Context, at string, known fetched) (fetched, error) {
-	resp, err := c.fetcher.Do(ctx, http.MethodGet, at, origin.Via(nil), known.validators.Header())
+	resp, err := c.client.Get(ctx, at, known.validators.Header())
 	if err != nil {
 		return known, err
 	}
@@ -119,7 +119,7 @@ func (c *Indexes) fetch(ctx context.Context, at string, known fetched) (fetched,
 	case status != http.StatusOK:
 		return known, fmt.Errorf("origin answered %d", status)
 	}
-	data, err := c.fetcher.Read(resp)
+	data, err := origin.ReadBody(resp, origin.MaxBody)
 	if err != nil {
 		return known, err
 	}

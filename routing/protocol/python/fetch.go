@@ -57,7 +57,8 @@ func (h *Handler) fetch(ctx context.Context, ix indexes, position int, via strin
 	}
 	header := validators.Header()
 	header.Set("Accept", accept)
-	resp, err := h.fetcher.Do(ctx, http.MethodGet, index.JoinPath(ix.project, "/").String(), via, header)
+	header.Set("Via", via)
+	resp, err := h.client.Get(ctx, index.JoinPath(ix.project, "/").String(), header)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +74,7 @@ func (h *Handler) fetch(ctx context.Context, ix indexes, position int, via strin
 	case resp.StatusCode != http.StatusOK:
 		return nil, statusError(resp.StatusCode)
 	}
-	if snap.page, err = h.read(resp, ix.project); err != nil {
+	if snap.page, err = readPage(resp, ix.project); err != nil {
 		return nil, err
 	}
 	snap.size = snap.page.bytes()
@@ -81,17 +82,13 @@ func (h *Handler) fetch(ctx context.Context, ix indexes, position int, via strin
 	return snap, nil
 }
 
-// request requests a file, or the given part of it, and follows redirects.
-func (h *Handler) request(ctx context.Context, method, file, via string, part []string) (*http.Response, error) {
-	header := http.Header{"Accept-Encoding": {"identity"}}
-	if part != nil {
-		header["Range"] = part
-	}
-	return h.fetcher.Do(ctx, method, file, via, header)
+// fileRequestHeader returns the header with which the gateway requests a file for a client's request.
+func fileRequestHeader(r *http.Request) http.Header {
+	return http.Header{"Accept-Encoding": {"identity"}, "Via": {origin.Via(r.Header)}}
 }
 
-// read parses the page in a response. Relative links are resolved against the final URL, after redirects.
-func (h *Handler) read(resp *http.Response, project string) (*page, error) {
+// readPage parses the page in a response. Relative links are resolved against the final URL, after redirects.
+func readPage(resp *http.Response, project string) (*page, error) {
 	mediaType, _, err := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	if err != nil {
 		return nil, fmt.Errorf("%w: it has no content type", errBadPage)
@@ -104,7 +101,7 @@ func (h *Handler) read(resp *http.Response, project string) (*page, error) {
 	default:
 		return nil, fmt.Errorf("%w: it is %.80q", errBadPage, mediaType)
 	}
-	data, err := h.fetcher.Read(resp)
+	data, err := origin.ReadBody(resp, origin.MaxBody)
 	if err != nil {
 		return nil, err
 	}

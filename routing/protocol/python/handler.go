@@ -83,7 +83,7 @@ type Handler struct {
 	opts    Options
 	logger  *slog.Logger
 	metrics *metrics
-	fetcher *origin.Fetcher
+	client  *origin.Client
 	cache   *cache
 	lacking *origin.Cache[string, bool] // whether a mirror lacks a file that it lists, by URL
 	links   *origin.Cache[linksKey, changedPage]
@@ -109,7 +109,7 @@ func New(opts Options) *Handler {
 	h := &Handler{
 		opts:    opts,
 		logger:  logger,
-		fetcher: origin.NewFetcher(opts.Transport, maxPerHost),
+		client:  origin.NewClient(opts.Transport, origin.Policy{PerHost: maxPerHost}),
 		cache:   newCache(opts.CacheBytes),
 		lacking: origin.NewCache(origin.CacheOptions[string, bool]{Limit: maxMirrored, Timeout: checkWait}),
 		links:   newLinksCache(),
@@ -329,7 +329,7 @@ var fileHeaders = []string{"Accept-Ranges", "Content-Encoding", "Content-Length"
 func (h *Handler) head(w http.ResponseWriter, r *http.Request, file string) int {
 	ctx, cancel := context.WithTimeout(r.Context(), headTimeout)
 	defer cancel()
-	resp, err := h.request(ctx, http.MethodHead, file, origin.Via(r.Header), nil)
+	resp, err := h.client.Head(ctx, file, fileRequestHeader(r))
 	if err != nil {
 		redirect(w, r, http.StatusFound, file)
 		return http.StatusFound
@@ -364,7 +364,10 @@ func (h *Handler) Part(w http.ResponseWriter, r *http.Request, file string) int 
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), fetchTimeout)
 	defer cancel()
-	resp, err := h.request(ctx, http.MethodGet, file, origin.Via(r.Header), r.Header["Range"])
+
+	header := fileRequestHeader(r)
+	header["Range"] = r.Header["Range"]
+	resp, err := h.client.Get(ctx, file, header)
 	if err != nil || resp.StatusCode != http.StatusPartialContent || resp.ContentLength > maxPart {
 		if err == nil {
 			resp.Body.Close()

@@ -77,12 +77,18 @@ func (h *Handler) Links(r *http.Request, at string, rules LinkRules) ([]byte, er
 	ctx, cancel := context.WithTimeout(r.Context(), headTimeout)
 	defer cancel()
 
+	get := func(v origin.Validators) (*http.Response, error) {
+		header := v.Header()
+		header.Set("Via", origin.Via(r.Header))
+		return h.client.Get(ctx, at, header)
+	}
+
 	key := linksKey{at, rules.Key, isFindLinksOfUV(r)}
 	known, _ := h.links.Get(key)
-	resp, err := h.fetcher.Do(ctx, http.MethodGet, at, origin.Via(r.Header), known.validators.Header())
+	resp, err := get(known.validators)
 	if err == nil && resp.StatusCode == http.StatusNotModified && resp.Request.URL.String() != known.base { // it is about another page
 		_ = resp.Body.Close()
-		resp, err = h.fetcher.Do(ctx, http.MethodGet, at, origin.Via(r.Header), origin.Validators{}.Header())
+		resp, err = get(origin.Validators{})
 	}
 	if err != nil {
 		return nil, err
@@ -95,7 +101,7 @@ func (h *Handler) Links(r *http.Request, at string, rules LinkRules) ([]byte, er
 	case resp.StatusCode != http.StatusOK || !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html"):
 		return nil, errNoLinks
 	}
-	data, err := h.fetcher.Read(resp)
+	data, err := origin.ReadBody(resp, origin.MaxBody)
 	if err != nil {
 		return nil, err
 	}

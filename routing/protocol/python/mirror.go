@@ -107,7 +107,7 @@ func (h *Handler) avoidLackingMirror(r *http.Request, t *target) *target {
 	}
 
 	lacks, _ := h.lacking.Load(r.Context(), t.url, func(ctx context.Context) (bool, time.Duration, error) {
-		resp, err := h.request(origin.IgnoreFailures(ctx), http.MethodHead, t.url, origin.Via(r.Header), nil)
+		resp, err := h.client.Head(origin.IgnoreFailures(ctx), t.url, fileRequestHeader(r))
 		if err != nil {
 			return false, lackingTTL, nil //nolint:nilerr // its clients may reach the mirror although this node doesn't
 		}

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
@@ -39,7 +38,7 @@ func (f *files) fetchHead(ctx context.Context, u upload) (*head, error) {
 
 // fetchFirst returns up to the first n bytes of a file. If the host ignores the Range header, it still reads only n bytes.
 func (f *files) fetchFirst(ctx context.Context, u upload, n int) (*head, error) {
-	resp, err := request(ctx, f.hosts, http.MethodGet, u, fmt.Sprintf("bytes=0-%d", n-1))
+	resp, err := f.client.Get(ctx, u.url(), http.Header{"Range": {fmt.Sprintf("bytes=0-%d", n-1)}})
 	if err != nil {
 		return nil, err
 	}
@@ -76,11 +75,11 @@ func (f *files) fetchFirst(ctx context.Context, u upload, n int) (*head, error) 
 }
 
 // fetchSize returns the size of a file, or a negative number if the host doesn't report the size.
-func fetchSize(ctx context.Context, hosts http.RoundTripper, u upload) int64 {
+func (f *files) fetchSize(ctx context.Context, u upload) int64 {
 	ctx, cancel := context.WithTimeout(ctx, sizeTimeout)
 	defer cancel()
 
-	resp, err := request(ctx, hosts, http.MethodHead, u, "")
+	resp, err := f.client.Head(ctx, u.url(), nil)
 	if err != nil {
 		return -1
 	}
@@ -90,18 +89,4 @@ func fetchSize(ctx context.Context, hosts http.RoundTripper, u upload) int64 {
 		return -1
 	}
 	return resp.ContentLength
-}
-
-// request requests a file, or a range of it, and follows redirects.
-func request(ctx context.Context, hosts http.RoundTripper, method string, u upload, ranges string) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, u.url(), nil)
-	if err != nil {
-		return nil, err
-	}
-
-	req.Header = http.Header{"User-Agent": {"tallygate"}, "Via": {origin.Via(nil)}}
-	if ranges != "" {
-		req.Header.Set("Range", ranges)
-	}
-	return origin.Follow(hosts, req, nil)
 }

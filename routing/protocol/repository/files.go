@@ -53,7 +53,7 @@ const (
 type files struct {
 	format   format
 	download DownloadFunc
-	hosts    http.RoundTripper
+	client   *origin.Client
 
 	results *origin.Cache[string, Content] // by [upload.key]
 	ended   atomic.Uint64                  // grows when a new file or a batch has been read
@@ -70,7 +70,8 @@ type batch struct {
 
 func newFiles(f format, download DownloadFunc, hosts http.RoundTripper) *files {
 	results := origin.NewCache(origin.CacheOptions[string, Content]{Limit: 2 * maxBatches * batchFiles, Timeout: time.Hour, Pause: newPause, Now: wallClock})
-	return &files{format: f, download: download, hosts: hosts, results: results, batches: map[releases.Project]*batch{}}
+	client := origin.NewClient(hosts, origin.Policy{})
+	return &files{format: f, download: download, client: client, results: results, batches: map[releases.Project]*batch{}}
 }
 
 // wallClock returns the time without its monotonic reading, which stands still while a machine is suspended.
@@ -200,7 +201,7 @@ func (f *files) readOld(ctx context.Context, u upload) (Content, error) {
 // adds it to the list of releases.
 func (f *files) readWhole(ctx context.Context, u upload) (Content, error) {
 	tooLarge := Content{SHA256: u.file.SHA256, Invalid: errFileTooLarge.Error()}
-	if u.file.Size == 0 && fetchSize(ctx, f.hosts, u) >= maxFile { // GitLab lists no sizes
+	if u.file.Size == 0 && f.fetchSize(ctx, u) >= maxFile { // GitLab lists no sizes
 		return tooLarge, nil
 	}
 

@@ -35,7 +35,7 @@ type File struct {
 }
 
 // fetch requests a file from its origin. The parameter "known" is the origin's previous answer, or nil.
-func (f *Files) fetch(ctx context.Context, s *share, url string, known *File) (*File, error) {
+func (s *share) fetch(ctx context.Context, url string, known *File) (*File, error) {
 	header := http.Header{"Accept-Encoding": {"identity"}}
 	header.Set("Dnt", "1") // the origin may be a gateway, which must not count this fetch
 
@@ -45,7 +45,7 @@ func (f *Files) fetch(ctx context.Context, s *share, url string, known *File) (*
 		header.Set("If-None-Match", known.originETag)
 	}
 
-	resp, err := s.fetcher.Do(ctx, http.MethodGet, url, origin.Via(nil), header)
+	resp, err := s.client.Get(ctx, url, header)
 	if err != nil {
 		return nil, err
 	}
@@ -62,11 +62,11 @@ func (f *Files) fetch(ctx context.Context, s *share, url string, known *File) (*
 	case resp.ContentLength > MaxSize:
 		return &File{TooLarge: true}, nil
 	}
-	return read(f.fetcher, resp, url)
+	return read(resp, url)
 }
 
 // read returns the file of a response with the status 200.
-func read(fetcher *origin.Fetcher, resp *http.Response, url string) (*File, error) {
+func read(resp *http.Response, url string) (*File, error) {
 	name, _, _ := strings.Cut(url, "?")
 	extension := strings.ToLower(path.Ext(name))
 
@@ -78,7 +78,7 @@ func read(fetcher *origin.Fetcher, resp *http.Response, url string) (*File, erro
 		resp.Header.Del("Content-Encoding")
 	}
 
-	body, err := fetcher.ReadAtMost(resp, MaxSize)
+	body, err := origin.ReadBody(resp, MaxSize)
 	if errors.Is(err, origin.ErrTooLarge) {
 		return &File{TooLarge: true}, nil
 	}

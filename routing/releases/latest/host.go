@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
@@ -155,14 +153,14 @@ func (v *Versions) lookup(ctx context.Context, f file, known string) (string, er
 // first returns the first of the given versions for which the host has the file, or "".
 func (v *Versions) first(ctx context.Context, f file, versions []string) (string, error) {
 	for _, version := range versions {
-		status, err := origin.FileStatus(ctx, v.transport, f.at(version))
+		answer, err := v.client.Check(ctx, f.at(version))
 		if err == nil {
-			err = releases.Failure(status)
+			err = releases.Failure(answer.Status)
 		}
 		if err != nil {
 			return "", err
 		}
-		if status < 300 || status == http.StatusRequestedRangeNotSatisfiable { // an empty file has no first byte
+		if answer.Served() || answer.RedirectErr != nil { // clients may reach the host's storage although this node doesn't
 			return version, nil
 		}
 	}
@@ -172,20 +170,20 @@ func (v *Versions) first(ctx context.Context, f file, versions []string) (string
 // newest returns the tag of the latest release, or "" if the project has no releases.
 func (v *Versions) newest(ctx context.Context, p *project) (string, error) {
 	if p.text != "" {
-		text, err := releases.ReadText(ctx, v.transport, p.text, 1<<10)
+		text, err := releases.ReadText(ctx, v.client, p.text, 1<<10)
 		text, _, _ = strings.Cut(strings.TrimSpace(text), "\n")
 		if text = strings.TrimSpace(text); !versioning.IsVersion(text) {
 			return "", err
 		}
 		return p.Before + strings.TrimPrefix(text, p.Before), err
 	}
-	return p.Project.Marked(ctx, v.transport)
+	return p.Project.Marked(ctx, v.client)
 }
 
 // highest returns the highest version of a product that shares its repository with others, or else "". The release that such a
 // repository calls the latest may belong to any product, and is often just the most recently published.
 func (v *Versions) highest(ctx context.Context, p *project, f file, known string) (string, error) {
-	tags, _, err := p.Project.Feed(ctx, v.transport, v.now())
+	tags, _, err := p.Project.Feed(ctx, v.client, v.now())
 	if err != nil || !p.Shares(tags) {
 		return "", err
 	}
@@ -208,7 +206,7 @@ func isPreRelease(version string) bool {
 
 // stableBefore returns the highest stable version below a pre-release that the host calls the latest, or "".
 func (v *Versions) stableBefore(ctx context.Context, p *project, pre, known string) (string, error) {
-	tags, _, feedErr := p.Project.Feed(ctx, v.transport, v.now())
+	tags, _, feedErr := p.Project.Feed(ctx, v.client, v.now())
 
 	// If the route adds no prefix to the tag, its versions are whole tags, which may belong to other products.
 	prefix, limit := versioning.SplitTag(pre)
@@ -239,7 +237,7 @@ func (v *Versions) stableBefore(ctx context.Context, p *project, pre, known stri
 func (v *Versions) searchPages(ctx context.Context, p *project, tags []string, choose func(tags []string) string) (string, error) {
 	list := p.Project.Page()
 	for n := 1; choose(tags) == "" && n <= maxPages; n++ {
-		page, err := releases.ReadText(ctx, v.transport, list+"?page="+strconv.Itoa(n), releases.MaxPage)
+		page, err := releases.ReadText(ctx, v.client, list+"?page="+strconv.Itoa(n), releases.MaxPage)
 		links := tagLink.FindAllStringSubmatch(page, -1)
 		if err != nil || links == nil {
 			return "", err
@@ -258,7 +256,7 @@ func (v *Versions) searchPages(ctx context.Context, p *project, tags []string, c
 
 // releases returns the versions in the feed of a project, the highest first. It returns nil if there is no feed.
 func (v *Versions) releases(ctx context.Context, p *project) ([]string, error) {
-	tags, _, err := p.Project.Feed(ctx, v.transport, v.now())
+	tags, _, err := p.Project.Feed(ctx, v.client, v.now())
 	if tags == nil {
 		return nil, err
 	}

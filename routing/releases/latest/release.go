@@ -2,7 +2,6 @@ package latest
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -110,6 +109,6 @@ func (v *Versions) complete(ctx context.Context, p *project, f file, newest, bef
 
 // lacks reports whether a release certainly lacks a file.
 func (v *Versions) lacks(ctx context.Context, f file, version string) bool {
-	status, err := origin.FileStatus(ctx, v.transport, f.at(version))
-	return err == nil && (status == http.StatusNotFound || status == http.StatusGone)
+	answer, err := v.client.Check(ctx, f.at(version))
+	return err == nil && answer.Missing()
 }

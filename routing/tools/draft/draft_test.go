@@ -132,7 +132,7 @@ func TestCheckOrigins(t *testing.T) {
 	for _, private := range []bool{true, false} {
 		pool := origin.New(origin.Options{AllowPrivate: private, HeaderTimeout: time.Minute})
 		index := python.New(python.Options{Transport: pool.Transport(), Origins: pool})
-		o := &Origins{Images: container.New(container.Options{Origins: pool}), Python: index, Gateway: routingtest.Previewer(t), Transport: pool.Transport()}
+		o := &Origins{Images: container.New(container.Options{Origins: pool}), Python: index, Gateway: routingtest.Previewer(t), Client: origin.NewClient(pool.Transport(), origin.Policy{})}
 		for _, tt := range []struct {
 			name   string
 			p      *catalog.Package

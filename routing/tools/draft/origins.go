@@ -43,10 +43,10 @@ type Index interface {
 
 // Origins checks the origins of packages.
 type Origins struct {
-	Images    Server
-	Python    Index
-	Gateway   *routing.Previewer
-	Transport http.RoundTripper // the gateway's transport, which follows no redirects
+	Images  Server
+	Python  Index
+	Gateway *routing.Previewer
+	Client  *origin.Client // for files
 }
 
 // Finding is the result of checking one origin.
@@ -169,13 +169,13 @@ func (o *Origins) image(ctx context.Context, host *table.Host, p *catalog.Packag
 			f.Asked = p.Image.Repository + "@" + reference
 		}
 	}
-	a := ask(ctx, o.Images, host, method, path, http.Header{"Accept": {container.AnyManifest()}, "User-Agent": {agent}})
+	a := ask(ctx, o.Images, host, method, path, http.Header{"Accept": {container.AnyManifest()}, "User-Agent": {origin.CheckAgent}})
 	if a.status >= 300 && a.status < 400 {
 		return o.follow(ctx, f, a.header.Get("Location"), false)
 	}
 	if a.status >= http.StatusInternalServerError && method == http.MethodHead {
 		// Responses to HEAD have no body with the reason.
-		a = ask(ctx, o.Images, host, http.MethodGet, path, http.Header{"Accept": {container.AnyManifest()}, "User-Agent": {agent}})
+		a = ask(ctx, o.Images, host, http.MethodGet, path, http.Header{"Accept": {container.AnyManifest()}, "User-Agent": {origin.CheckAgent}})
 	}
 
 	mayBePrivate := p.Image.MayNeedCredentials()
@@ -223,7 +223,7 @@ func sentence(s, otherwise string) string {
 func (o *Origins) project(ctx context.Context, host *table.Host, p *catalog.Package, sample string) Finding {
 	f := Finding{Origin: origin.HostOf(p.Index.RepositoryURL), Asked: p.Index.Project}
 	a := ask(ctx, o.Python, host, http.MethodGet, "/simple/"+p.Index.Project+"/",
-		http.Header{"Accept": {"application/vnd.pypi.simple.v1+json"}, "User-Agent": {agent}})
+		http.Header{"Accept": {"application/vnd.pypi.simple.v1+json"}, "User-Agent": {origin.CheckAgent}})
 	switch a.status {
 	case http.StatusOK:
 		return o.withFiles(ctx, f, p, sample)
@@ -289,14 +289,13 @@ func (o *Origins) files(ctx context.Context, routes *table.Table, host *table.Ho
 
 const (
 	maxFiles = 5
-	agent    = "tallygate-check"
 
 	webPage = "The server answers with a web page instead."
 )
 
 // follow requests a URL and follows redirects. mayBePage says whether a web page can be what was asked for.
 func (o *Origins) follow(ctx context.Context, f Finding, address string, mayBePage bool) Finding {
-	a, err := origin.RequestFile(ctx, o.Transport, address)
+	a, err := o.Client.Check(ctx, address)
 	f.Unsure = errors.Is(err, origin.ErrPrivateAddress) || a.Status == http.StatusUnauthorized || a.Temporary && !a.Limited
 
 	switch {
@@ -335,13 +334,7 @@ func (o *Origins) follow(ctx context.Context, f Finding, address string, mayBePa
 // beginsWith reports whether the content at an address begins with a text, after any spaces. Some hosts label all their files wrongly.
 func (o *Origins) beginsWith(ctx context.Context, address, prefix string) bool {
 	const size = 512
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
-	if err != nil {
-		return false
-	}
-	req.Header = http.Header{"User-Agent": {agent}, "Dnt": {"1"}, "Range": {fmt.Sprintf("bytes=0-%d", size-1)}}
-
-	resp, err := origin.Follow(o.Transport, req, func(*http.Request) bool { return true })
+	resp, err := o.Client.GetUncounted(ctx, address, http.Header{"Range": {fmt.Sprintf("bytes=0-%d", size-1)}})
 	if err != nil {
 		return false
 	}

@@ -46,7 +46,7 @@ func TestJudgeAsksNoPrivateAddressUnlessAllowed(t *testing.T) {
 		for _, allowed := range []bool{false, true} {
 			asked.Store(false)
 			pool := origin.New(origin.Options{AllowPrivate: allowed, HeaderTimeout: time.Minute})
-			origins := &Origins{Images: container.New(container.Options{Origins: pool}), Gateway: routingtest.Previewer(t), Transport: pool.Transport()}
+			origins := &Origins{Images: container.New(container.Options{Origins: pool}), Gateway: routingtest.Previewer(t), Client: origin.NewClient(pool.Transport(), origin.Policy{})}
 			patiently := func(_ context.Context, p *catalog.Package, sample string) ([]Finding, error) {
 				return origins.Check(t.Context(), p, sample)
 			}
@@ -136,7 +136,7 @@ func TestVerdicts(t *testing.T) {
 		"fails cr.test/502:1: cr.test: The registry is down.":                        pull("502", "/manifests/1"),
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			origins, began := &Origins{Images: network{}, Gateway: routingtest.Previewer(t), Transport: network{}}, time.Now()
+			origins, began := &Origins{Images: network{}, Gateway: routingtest.Previewer(t), Client: origin.NewClient(network{}, origin.Policy{})}, time.Now()
 			v := Judge(t.Context(), e, origins.Check)
 
 			got := fmt.Sprintf("%s %s: %s", v.Outcome, v.LeadsTo, v.Detail)
