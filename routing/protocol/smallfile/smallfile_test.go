@@ -256,7 +256,7 @@ func TestAnOriginGetsNoRequestBeforeItsRetryAfter(t *testing.T) {
 	})
 }
 
-func TestAHostThatHangsLeavesPlacesForOthersAndIsTheOnlyOneBlamed(t *testing.T) {
+func TestAHostThatHangsLeavesSlotsForOthersAndIsTheOnlyOneBlamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files := filesOf(func(_ http.ResponseWriter, r *http.Request) {
 			if r.URL.Host != "healthy.test" {
