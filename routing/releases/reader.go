@@ -69,23 +69,23 @@ type Reader struct {
 	sweeper  webapi.Sweeper // guarded by updating
 
 	mu        sync.Mutex
-	term      uint64                // zero unless the reader runs; guarded by mu, like the fields below
-	projects  map[Project]*watch    // the projects that packages use
-	products  map[Project][]Product // the products that the packages' routes lead to
-	installed map[Project]bool      // whether the project is used by a package with an installer, or an apt or rpm repository
-	version   uint64                // the catalog version that the maps above were built from
+	term      uint64                    // zero unless the reader runs; guarded by mu, like the fields below
+	projects  map[Project]*projectState // the projects that packages use
+	products  map[Project][]Product     // the products that the packages' routes lead to
+	installed map[Project]bool          // whether the project is used by a package with an installer, or an apt or rpm repository
+	version   uint64                    // the catalog version that the maps above were built from
 
 	nextUpdate time.Time // earliest time for a scan between rounds, because there may be a million packages
 	delays     map[Project]delay
 	lastToken  tokenState
 }
 
-// watch is what the leader remembers of a project.
-type watch struct {
+// projectState is what the leader remembers of a project.
+type projectState struct {
 	project Project
 	term    uint64
 	hashing *semaphore.Weighted // held while a file is downloaded
-	turn    *semaphore.Weighted // guards the fields below, and the stored list
+	lock    *semaphore.Weighted // guards the fields below, and the stored list
 
 	asked   time.Time // when a node last asked about the project
 	checked time.Time // when the redirect and the feed were last checked
@@ -100,7 +100,7 @@ type watch struct {
 	refreshes *rate.Limiter // nil until the first refresh of a project at GitHub
 
 	wholeDue, advisoriesDue, hashesDue time.Time
-	advisoriesRead                     time.Time // when advisories were last read, or else when this watch began
+	advisoriesRead                     time.Time // when advisories were last read, or else when this state was created
 }
 
 // NewReader returns a reader, which does nothing until it runs.
@@ -130,9 +130,9 @@ func (r *Reader) Run(ctx context.Context, term uint64) error {
 			return err
 		}
 		began := time.Now()
-		watches := r.update(ctx)
+		states := r.update(ctx)
 		pause = max(minPause, 100*time.Since(began)) // scan less often if scanning is slow; there may be a million packages
-		r.startRound(ctx, &rounds, watches)
+		r.startRound(ctx, &rounds, states)
 	}
 }
 
@@ -143,12 +143,12 @@ func (r *Reader) lead(term uint64) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.term, r.projects, r.products, r.version = term, map[Project]*watch{}, nil, 0
+	r.term, r.projects, r.products, r.version = term, map[Project]*projectState{}, nil, 0
 	r.delays, r.lastToken = map[Project]delay{}, tokenState{}
 }
 
 // update finds the projects of all packages and returns them. It deletes the stored lists of unused projects.
-func (r *Reader) update(ctx context.Context) []*watch {
+func (r *Reader) update(ctx context.Context) []*projectState {
 	r.updating.Lock()
 	defer r.updating.Unlock()
 
@@ -165,7 +165,7 @@ func (r *Reader) update(ctx context.Context) []*watch {
 				if p.Installer != nil || p.Repositories() != nil {
 					installed[product.Project] = true
 				}
-				r.watch(product.Project)
+				r.stateOf(product.Project)
 			}
 		}
 		for project, products := range used {
@@ -177,7 +177,7 @@ func (r *Reader) update(ctx context.Context) []*watch {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.version = view.Version(); !known {
-		maps.DeleteFunc(r.projects, func(p Project, _ *watch) bool { return used[p] == nil })
+		maps.DeleteFunc(r.projects, func(p Project, _ *projectState) bool { return used[p] == nil })
 		maps.DeleteFunc(r.delays, func(p Project, _ delay) bool { return used[p] == nil })
 		maps.DeleteFunc(r.lastToken.forbidden, func(p Project, _ bool) bool { return used[p] == nil })
 		r.products, r.installed = used, installed
@@ -193,25 +193,25 @@ func (r *Reader) usedProducts(p Project) []Product {
 	return r.products[p]
 }
 
-// watch returns the state of a project, or nil unless this node is the leader.
-func (r *Reader) watch(p Project) *watch {
+// stateOf returns the state of a project, or nil unless this node is the leader.
+func (r *Reader) stateOf(p Project) *projectState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.term != 0 && r.projects[p] == nil {
 		now := r.opts.Now()
-		w := &watch{project: p, term: r.term, turn: semaphore.NewWeighted(1), hashing: semaphore.NewWeighted(1), read: now.Add(-uploadTime), advisoriesRead: now}
+		s := &projectState{project: p, term: r.term, lock: semaphore.NewWeighted(1), hashing: semaphore.NewWeighted(1), read: now.Add(-uploadTime), advisoriesRead: now}
 		if repository, ok := strings.CutPrefix(string(p), gitHub); ok && !r.opts.OnRequest && r.opts.Store.View().SecretByName(catalog.PublicCounts+"github:"+repository) != nil {
-			w.wholeDue = now.Add(day + 6*time.Hour) // see [Reader.All]
+			s.wholeDue = now.Add(day + 6*time.Hour) // see [Reader.All]
 		}
-		r.projects[p] = w
+		r.projects[p] = s
 	}
 	return r.projects[p]
 }
 
 // startRound starts the checks and reads that are due, with a goroutine for each host. It leaves out hosts that are still busy
 // with an earlier round, so one that hangs delays only its own projects.
-func (r *Reader) startRound(ctx context.Context, rounds *sync.WaitGroup, watches []*watch) {
-	for host, list := range byHost(watches) {
+func (r *Reader) startRound(ctx context.Context, rounds *sync.WaitGroup, states []*projectState) {
+	for host, list := range byHost(states) {
 		release, isFree := r.inRound.TryTake(host, 1)
 		if !isFree {
 			continue
@@ -221,11 +221,11 @@ func (r *Reader) startRound(ctx context.Context, rounds *sync.WaitGroup, watches
 			defer release()
 
 			r.readMissing(ctx, list)
-			for _, w := range list {
-				if w.turn.TryAcquire(1) {
-					r.visit(ctx, w)
-					w.turn.Release(1)
-					r.hashReplaced(ctx, w)
+			for _, s := range list {
+				if s.lock.TryAcquire(1) {
+					r.visit(ctx, s)
+					s.lock.Release(1)
+					r.hashReplaced(ctx, s)
 				}
 			}
 			r.tryToken(ctx, list[0].project)
@@ -233,41 +233,41 @@ func (r *Reader) startRound(ctx context.Context, rounds *sync.WaitGroup, watches
 	}
 }
 
-func byHost(watches []*watch) map[string][]*watch {
-	groups := map[string][]*watch{}
-	for _, w := range watches {
-		host := w.project.host()
-		groups[host] = append(groups[host], w)
+func byHost(states []*projectState) map[string][]*projectState {
+	groups := map[string][]*projectState{}
+	for _, s := range states {
+		host := s.project.host()
+		groups[host] = append(groups[host], s)
 	}
 	return groups
 }
 
 // visit runs the checks and reads that are due for a project.
-func (r *Reader) visit(ctx context.Context, w *watch) {
+func (r *Reader) visit(ctx context.Context, s *projectState) {
 	now, pause := r.opts.Now(), interval
-	if l := r.lists.List(w.project); l != nil && l.AdvisoriesRead && now.Sub(w.advisoriesRead) > advisoriesLast {
-		r.logFailure(ctx, w.project, r.change(ctx, w, func(l *List) { l.AdvisoriesRead = false }))
+	if l := r.lists.List(s.project); l != nil && l.AdvisoriesRead && now.Sub(s.advisoriesRead) > advisoriesLast {
+		r.logFailure(ctx, s.project, r.change(ctx, s, func(l *List) { l.AdvisoriesRead = false }))
 	}
-	if now.Sub(w.asked) > day {
+	if now.Sub(s.asked) > day {
 		if pause = day; r.opts.OnRequest {
 			return
 		}
-		if l := r.lists.List(w.project); isLimit(w.failed) || l != nil && slices.ContainsFunc(l.Releases, func(r Release) bool { return r.Uploading }) {
+		if l := r.lists.List(s.project); isLimit(s.failed) || l != nil && slices.ContainsFunc(l.Releases, func(r Release) bool { return r.Uploading }) {
 			pause = limitPause
 		}
 	}
-	if now.Sub(w.checked).Abs() >= pause {
-		r.check(ctx, w)
+	if now.Sub(s.checked).Abs() >= pause {
+		r.check(ctx, s)
 	}
-	if w.failed != nil || r.lists.List(w.project) == nil {
+	if s.failed != nil || r.lists.List(s.project) == nil {
 		return
 	}
 
 	// While no package used a product, its files may have been trimmed from the list.
-	if used := r.usedProducts(w.project); !slices.Equal(used, w.products) {
-		w.products = used
-		if r.lists.List(w.project).currentTrimmed(used) > 0 {
-			w.wholeDue = now
+	if used := r.usedProducts(s.project); !slices.Equal(used, s.products) {
+		s.products = used
+		if r.lists.List(s.project).currentTrimmed(used) > 0 {
+			s.wholeDue = now
 		}
 	}
 
@@ -275,13 +275,13 @@ func (r *Reader) visit(ctx context.Context, w *watch) {
 		if now.Before(*due) && due.Sub(now) < 2*day { // a due time further ahead means that the clock was set back
 			return
 		}
-		if r.isReserved(w.project.host()) {
+		if r.isReserved(s.project.host()) {
 			return
 		}
 
 		var err error
-		if r.token(w.project) != "" { // the repository may have become private since the last check
-			err = r.requirePublic(ctx, w.project)
+		if r.token(s.project) != "" { // the repository may have become private since the last check
+			err = r.requirePublic(ctx, s.project)
 		}
 		if err == nil {
 			err = read()
@@ -289,22 +289,22 @@ func (r *Reader) visit(ctx context.Context, w *watch) {
 		if *due = now.Add(day); err != nil {
 			*due = now.Add(time.Hour)
 		}
-		r.logFailure(ctx, w.project, err)
+		r.logFailure(ctx, s.project, err)
 	}
-	daily(&w.advisoriesDue, func() error {
-		advisories, complete, err := readAdvisories(ctx, r.client(w.project), w.project)
+	daily(&s.advisoriesDue, func() error {
+		advisories, complete, err := readAdvisories(ctx, r.client(s.project), s.project)
 		if err != nil {
 			return err
 		}
-		w.advisoriesRead = now
-		return r.change(ctx, w, func(l *List) { l.Advisories, l.AdvisoriesRead = advisories, complete })
+		s.advisoriesRead = now
+		return r.change(ctx, s, func(l *List) { l.Advisories, l.AdvisoriesRead = advisories, complete })
 	})
-	daily(&w.wholeDue, func() error {
-		all, whole, err := readReleases(ctx, r.client(w.project), w.project, nil)
+	daily(&s.wholeDue, func() error {
+		all, whole, err := readReleases(ctx, r.client(s.project), s.project, nil)
 		if err != nil {
 			return err
 		}
-		return errors.Join(r.change(ctx, w, func(l *List) { l.merge(all, whole, now) }), r.hashAgain(ctx, w))
+		return errors.Join(r.change(ctx, s, func(l *List) { l.merge(all, whole, now) }), r.hashAgain(ctx, s))
 	})
 }
 
@@ -347,18 +347,18 @@ func (r *Reader) All(ctx context.Context, c *webapi.Client, p Project) ([]Releas
 	all = withoutDrafts(all)
 
 	r.mu.Lock()
-	w := r.projects[p]
+	s := r.projects[p]
 	r.mu.Unlock()
-	if err != nil || w == nil || w.turn.Acquire(ctx, 1) != nil {
+	if err != nil || s == nil || s.lock.Acquire(ctx, 1) != nil {
 		return all, err
 	}
-	defer w.turn.Release(1)
+	defer s.lock.Release(1)
 	switch {
-	case r.lists.List(p) == nil || w.checked.IsZero() || w.failed != nil:
-		w.wholeDue = began // the repository may be private
-	case w.read.Before(began):
-		w.wholeDue = began.Add(day + 6*time.Hour)
-		r.logFailure(ctx, p, r.change(ctx, w, func(l *List) { l.merge(all, whole, began) }))
+	case r.lists.List(p) == nil || s.checked.IsZero() || s.failed != nil:
+		s.wholeDue = began // the repository may be private
+	case s.read.Before(began):
+		s.wholeDue = began.Add(day + 6*time.Hour)
+		r.logFailure(ctx, p, r.change(ctx, s, func(l *List) { l.merge(all, whole, began) }))
 	}
 	return all, nil
 }

@@ -15,43 +15,43 @@ var ErrNotLeader = errors.New("this node is not the leader")
 
 // Answer answers a node's question, and returns for how long the node needn't ask again.
 func (r *Reader) Answer(ctx context.Context, q Question) (valid time.Duration, err error) {
-	w := r.watch(q.Project)
-	if w == nil {
+	s := r.stateOf(q.Project)
+	if s == nil {
 		return 0, ErrNotLeader
 	}
 	if q.File != "" {
-		return 0, r.hash(ctx, w, q.Tag, q.File)
+		return 0, r.hash(ctx, s, q.Tag, q.File)
 	}
-	if err := w.turn.Acquire(ctx, 1); err != nil {
+	if err := s.lock.Acquire(ctx, 1); err != nil {
 		return 0, err
 	}
-	defer w.turn.Release(1)
-	w.asked = r.opts.Now()
+	defer s.lock.Release(1)
+	s.asked = r.opts.Now()
 	if q.Refresh {
-		return 0, r.refresh(ctx, w)
+		return 0, r.refresh(ctx, s)
 	}
-	age := w.asked.Sub(w.checked).Abs()
+	age := s.asked.Sub(s.checked).Abs()
 	lasts := interval
-	if q.LacksFile && w.failed == nil {
+	if q.LacksFile && s.failed == nil {
 		lasts = lackingPause
-		w.again = w.again || w.asked.Sub(w.read) >= interval // the feed doesn't show a link that was added to a release
+		s.again = s.again || s.asked.Sub(s.read) >= interval // the feed doesn't show a link that was added to a release
 	}
-	if age >= min(lasts, w.checkPause(q.Urgent)) {
+	if age >= min(lasts, s.checkPause(q.Urgent)) {
 		if q.Urgent {
 			ctx = webapi.Urgent(ctx)
 		}
-		r.check(ctx, w)
+		r.check(ctx, s)
 	}
-	return lasts - r.opts.Now().Sub(w.checked).Abs(), w.failed
+	return lasts - r.opts.Now().Sub(s.checked).Abs(), s.failed
 }
 
 // checkPause returns how old the last check must be before a node's question causes a new check. A failed check is repeated
 // sooner, and soonest if it hit the rate limit and the question is urgent, because urgent requests may use the quota's reserve.
-func (w *watch) checkPause(urgent bool) time.Duration {
+func (s *projectState) checkPause(urgent bool) time.Duration {
 	switch {
-	case w.failed == nil:
+	case s.failed == nil:
 		return interval
-	case urgent && isLimit(w.failed):
+	case urgent && isLimit(s.failed):
 		return grace
 	}
 	return time.Minute
@@ -68,25 +68,25 @@ var errRefreshedOften = errors.New("the project was refreshed too often for GitH
 
 // refresh reads the newest releases now. A failure isn't recorded as a failed check, because the caller may simply have canceled
 // the request.
-func (r *Reader) refresh(ctx context.Context, w *watch) error {
+func (r *Reader) refresh(ctx context.Context, s *projectState) error {
 	now := r.opts.Now()
-	if w.project.onGitHub() {
+	if s.project.onGitHub() {
 		pause := refreshPause
 		if r.opts.Store.GitHubToken() != "" {
 			pause = refreshPauseWithToken
 		}
-		if w.refreshes == nil {
-			w.refreshes = rate.NewLimiter(rate.Every(pause), refreshesAtOnce)
+		if s.refreshes == nil {
+			s.refreshes = rate.NewLimiter(rate.Every(pause), refreshesAtOnce)
 		}
-		w.refreshes.SetLimitAt(now, rate.Every(pause))
-		if !w.refreshes.AllowN(now, 1) {
+		s.refreshes.SetLimitAt(now, rate.Every(pause))
+		if !s.refreshes.AllowN(now, 1) {
 			return errRefreshedOften
 		}
 	}
 
-	if err := r.readNewest(ctx, w, now, true); err != nil {
+	if err := r.readNewest(ctx, s, now, true); err != nil {
 		return err
 	}
-	w.checked, w.failed = now, nil
+	s.checked, s.failed = now, nil
 	return nil
 }

@@ -12,34 +12,34 @@ import (
 )
 
 // check reads the newest releases if a project's "latest" redirect or feed has changed, or if release files may have changed.
-func (r *Reader) check(ctx context.Context, w *watch) {
-	now, token := r.opts.Now(), r.token(w.project)
-	err := r.readNewest(ctx, w, now, false)
-	r.noteDelay(w.project, token, err)
-	if w.failed == nil {
-		r.logFailure(ctx, w.project, err)
+func (r *Reader) check(ctx context.Context, s *projectState) {
+	now, token := r.opts.Now(), r.token(s.project)
+	err := r.readNewest(ctx, s, now, false)
+	r.noteDelay(s.project, token, err)
+	if s.failed == nil {
+		r.logFailure(ctx, s.project, err)
 	}
-	w.checked, w.failed = now, err
+	s.checked, s.failed = now, err
 }
 
 // readNewest is the work of a check. If forced is set, it uses the API even if nothing seems to have changed.
-func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time, forced bool) error {
-	stored := r.lists.List(w.project)
-	marked, seen, tags, err := r.look(ctx, w.project)
+func (r *Reader) readNewest(ctx context.Context, s *projectState, now time.Time, forced bool) error {
+	stored := r.lists.List(s.project)
+	marked, seen, tags, err := r.look(ctx, s.project)
 	if err != nil {
-		return errors.Join(err, r.settle(ctx, w, stored))
+		return errors.Join(err, r.settle(ctx, s, stored))
 	}
 	changed := stored == nil || stored.Seen != seen
-	if !changed && !forced && !w.again && !stored.unsettled(w.read, now) {
-		if r.needsRereading(w, now) {
-			r.logFailure(ctx, w.project, r.reread(ctx, w, now))
+	if !changed && !forced && !s.again && !stored.unsettled(s.read, now) {
+		if r.needsRereading(s, now) {
+			r.logFailure(ctx, s.project, r.reread(ctx, s, now))
 		}
-		return r.settle(ctx, w, stored)
+		return r.settle(ctx, s, stored)
 	}
-	if stored != nil && now.Sub(w.asked) < day && (changed || slices.ContainsFunc(stored.Releases, func(r Release) bool { return r.Uploading })) {
+	if stored != nil && now.Sub(s.asked) < day && (changed || slices.ContainsFunc(stored.Releases, func(r Release) bool { return r.Uploading })) {
 		ctx = webapi.Urgent(ctx)
 	}
-	read, whole, err := readReleases(ctx, r.client(w.project), w.project, func(page []Release) bool {
+	read, whole, err := readReleases(ctx, r.client(s.project), s.project, func(page []Release) bool {
 		if stored == nil || len(stored.Releases) == 0 { // the next round reads the rest
 			return marked == "" || slices.ContainsFunc(page, func(r Release) bool { return r.Tag == marked })
 		}
@@ -53,27 +53,27 @@ func (r *Reader) readNewest(ctx context.Context, w *watch, now time.Time, forced
 		if !changed && !forced {
 			err = nil // the feed is unchanged, so the stored list lacks no release
 		}
-		return errors.Join(err, r.settle(ctx, w, stored))
+		return errors.Join(err, r.settle(ctx, s, stored))
 	}
-	w.read = now
-	w.again = (changed || forced && w.again) && slices.ContainsFunc(tags, func(tag string) bool {
+	s.read = now
+	s.again = (changed || forced && s.again) && slices.ContainsFunc(tags, func(tag string) bool {
 		return !slices.ContainsFunc(read, func(r Release) bool { return r.Tag == tag })
 	})
 	if stored == nil || len(stored.Releases) == 0 {
-		if w.wholeDue = now; whole {
-			w.wholeDue = now.Add(day)
+		if s.wholeDue = now; whole {
+			s.wholeDue = now.Add(day)
 		}
 	}
 	if stored != nil && stored.Marked != marked {
-		w.advisoriesDue = now // the release may repair a vulnerability
+		s.advisoriesDue = now // the release may repair a vulnerability
 	}
-	return r.change(ctx, w, func(l *List) {
-		if !w.project.OnGitLab() { // GitLab doesn't let maintainers mark a release as latest
+	return r.change(ctx, s, func(l *List) {
+		if !s.project.OnGitLab() { // GitLab doesn't let maintainers mark a release as latest
 			l.noteUnmarked(marked, now)
 		}
 		l.merge(read, whole, now)
 		l.Marked, l.Seen = marked, seen
-		if i := slices.IndexFunc(l.Releases, func(r Release) bool { return r.Stable() && !r.Gone }); w.project.OnGitLab() {
+		if i := slices.IndexFunc(l.Releases, func(r Release) bool { return r.Stable() && !r.Gone }); s.project.OnGitLab() {
 			l.Marked = "" // GitLab's latest release may be a pre-release, or planned for a future date
 			if i >= 0 {
 				l.Marked = l.Releases[i].Tag
@@ -122,9 +122,9 @@ func (l *List) unsettled(read, now time.Time) bool {
 
 // settle clears the Uploading flag of releases whose first hour has passed, so that they can become the latest even while their
 // host doesn't respond.
-func (r *Reader) settle(ctx context.Context, w *watch, stored *List) error {
+func (r *Reader) settle(ctx context.Context, s *projectState, stored *List) error {
 	if stored == nil || !slices.ContainsFunc(stored.Releases, func(r Release) bool { return r.Uploading }) {
 		return nil
 	}
-	return r.change(ctx, w, func(*List) {})
+	return r.change(ctx, s, func(*List) {})
 }

@@ -30,19 +30,19 @@ func (r *Reader) isSilent(at string) bool {
 }
 
 // hashReplaced computes the digests of replaced files if the host doesn't report them, so that people can confirm the new content.
-func (r *Reader) hashReplaced(ctx context.Context, w *watch) {
-	l, now := r.lists.List(w.project), r.opts.Now()
-	if l == nil || now.Before(w.hashesDue) { // only rounds use hashesDue, so it needs no lock
+func (r *Reader) hashReplaced(ctx context.Context, s *projectState) {
+	l, now := r.lists.List(s.project), r.opts.Now()
+	if l == nil || now.Before(s.hashesDue) { // only rounds use hashesDue, so it needs no lock
 		return
 	}
 	for _, release := range l.Releases {
 		for _, f := range release.Files {
-			if f.Replaced.IsZero() || f.SHA256 != "" || f.Gone || release.Gone || r.isSilent(w.project.URL(&release, &f)) {
+			if f.Replaced.IsZero() || f.SHA256 != "" || f.Gone || release.Gone || r.isSilent(s.project.URL(&release, &f)) {
 				continue
 			}
-			if err := r.hash(ctx, w, release.Tag, f.Name); err != nil {
-				r.logFailure(ctx, w.project, err)
-				w.hashesDue = now.Add(day / 4)
+			if err := r.hash(ctx, s, release.Tag, f.Name); err != nil {
+				r.logFailure(ctx, s.project, err)
+				s.hashesDue = now.Add(day / 4)
 			}
 		}
 	}
@@ -50,23 +50,23 @@ func (r *Reader) hashReplaced(ctx context.Context, w *watch) {
 
 // hashAgain looks for replaced files in the newest releases. It reads those that the host lists without a size, as GitLab does
 // with all files, and Forgejo with external ones. Only their content reveals a replacement.
-func (r *Reader) hashAgain(ctx context.Context, w *watch) (err error) {
-	l := r.lists.List(w.project)
-	if l == nil || w.project.onGitHub() {
+func (r *Reader) hashAgain(ctx context.Context, s *projectState) (err error) {
+	l := r.lists.List(s.project)
+	if l == nil || s.project.onGitHub() {
 		return nil
 	}
 	for _, release := range l.Releases[:min(len(l.Releases), keptPerLine)] {
 		for _, f := range release.Files {
 			if f.Size == 0 && f.SHA256 != "" && !f.Gone && !release.Gone {
-				err = errors.Join(err, r.hashFileAgain(ctx, w, &release, f))
+				err = errors.Join(err, r.hashFileAgain(ctx, s, &release, f))
 			}
 		}
 	}
 	return err
 }
 
-func (r *Reader) hashFileAgain(ctx context.Context, w *watch, release *Release, f File) error {
-	at := w.project.URL(release, &f)
+func (r *Reader) hashFileAgain(ctx context.Context, s *projectState, release *Release, f File) error {
+	at := s.project.URL(release, &f)
 	if r.isSilent(at) {
 		return origin.ErrTimeout
 	}
@@ -75,41 +75,41 @@ func (r *Reader) hashFileAgain(ctx context.Context, w *watch, release *Release, 
 	if err != nil {
 		return err
 	}
-	return r.setDigest(ctx, w, release.Tag, f, digest)
+	return r.setDigest(ctx, s, release.Tag, f, digest)
 }
 
 // hash downloads a file and stores its digest, unless the digest is already known.
-func (r *Reader) hash(ctx context.Context, w *watch, tag, name string) error {
-	if err := w.hashing.Acquire(ctx, 1); err != nil {
+func (r *Reader) hash(ctx context.Context, s *projectState, tag, name string) error {
+	if err := s.hashing.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer w.hashing.Release(1)
-	release := r.lists.List(w.project).Release(tag)
+	defer s.hashing.Release(1)
+	release := r.lists.List(s.project).Release(tag)
 	f := release.File(name)
 	if f == nil || f.SHA256 != "" {
 		return nil
 	}
-	_, err := r.verify(ctx, w, release, f, io.Discard)
+	_, err := r.verify(ctx, s, release, f, io.Discard)
 	return err
 }
 
 // Download copies a released file and returns its SHA-256. It fails if the list states a different digest, and stores the digest
 // if the list states none.
 func (r *Reader) Download(ctx context.Context, p Project, release *Release, f *File, to io.Writer) (string, error) {
-	w := r.watch(p)
-	if w == nil {
+	s := r.stateOf(p)
+	if s == nil {
 		return "", ErrNotLeader
 	}
-	if err := w.hashing.Acquire(ctx, 1); err != nil {
+	if err := s.hashing.Acquire(ctx, 1); err != nil {
 		return "", err
 	}
-	defer w.hashing.Release(1)
-	return r.verify(ctx, w, release, f, to)
+	defer s.hashing.Release(1)
+	return r.verify(ctx, s, release, f, to)
 }
 
-// verify is Download for a caller who holds w.hashing.
-func (r *Reader) verify(ctx context.Context, w *watch, release *Release, f *File, to io.Writer) (string, error) {
-	digest, err := r.download(ctx, w.project.URL(release, f), f.Size, to)
+// verify is Download for a caller who holds s.hashing.
+func (r *Reader) verify(ctx context.Context, s *projectState, release *Release, f *File, to io.Writer) (string, error) {
+	digest, err := r.download(ctx, s.project.URL(release, f), f.Size, to)
 	switch {
 	case err != nil:
 		return "", err
@@ -119,11 +119,11 @@ func (r *Reader) verify(ctx context.Context, w *watch, release *Release, f *File
 		return "", errOtherFile
 	}
 
-	if err := w.turn.Acquire(ctx, 1); err != nil {
+	if err := s.lock.Acquire(ctx, 1); err != nil {
 		return "", err
 	}
-	defer w.turn.Release(1)
-	return digest, r.setDigest(ctx, w, release.Tag, *f, digest)
+	defer s.lock.Release(1)
+	return digest, r.setDigest(ctx, s, release.Tag, *f, digest)
 }
 
 var errOtherFile = errors.New("the host sent something other than the file that it lists")
@@ -144,8 +144,8 @@ func FileError(resp *http.Response) error {
 }
 
 // setDigest stores the digest of a file, unless the file's entry in the list has changed in the meantime.
-func (r *Reader) setDigest(ctx context.Context, w *watch, tag string, hashed File, digest string) error {
-	return r.change(ctx, w, func(l *List) {
+func (r *Reader) setDigest(ctx context.Context, s *projectState, tag string, hashed File, digest string) error {
+	return r.change(ctx, s, func(l *List) {
 		release := l.Release(tag)
 		if f := release.File(hashed.Name); f != nil && f.ID == hashed.ID && f.SHA256 == hashed.SHA256 {
 			if f.SHA256 = digest; hashed.SHA256 != "" || digest == f.First {

@@ -46,17 +46,17 @@ func (r *Reader) hasList(p Project) bool {
 }
 
 // readMissing checks the projects that have no list, if they are new or their delay has ended.
-func (r *Reader) readMissing(ctx context.Context, watches []*watch) {
-	for _, w := range watches {
-		if ctx.Err() != nil || r.hasList(w.project) || !w.turn.TryAcquire(1) {
+func (r *Reader) readMissing(ctx context.Context, states []*projectState) {
+	for _, s := range states {
+		if ctx.Err() != nil || r.hasList(s.project) || !s.lock.TryAcquire(1) {
 			continue
 		}
 
-		isNew := w.checked.IsZero() && !r.opts.OnRequest
-		if isNew || r.delayHasEnded(w.project) {
-			r.check(ctx, w)
+		isNew := s.checked.IsZero() && !r.opts.OnRequest
+		if isNew || r.delayHasEnded(s.project) {
+			r.check(ctx, s)
 		}
-		w.turn.Release(1)
+		s.lock.Release(1)
 	}
 }
 
@@ -74,13 +74,13 @@ func (r *Reader) delayHasEnded(p Project) bool {
 func (r *Reader) readMissingAt(ctx context.Context, host string) {
 	r.mu.Lock()
 	mayUpdate := r.term != 0 && time.Now().After(r.nextUpdate)
-	watches := slices.Collect(maps.Values(r.projects))
+	states := slices.Collect(maps.Values(r.projects))
 	r.mu.Unlock()
 
 	if mayUpdate {
-		watches = r.update(ctx)
+		states = r.update(ctx)
 	}
-	r.readMissing(ctx, byHost(watches)[host])
+	r.readMissing(ctx, byHost(states)[host])
 }
 
 // isReserved reports whether a host's quota is reserved for a project that has no list yet, and whose delay has ended or is about

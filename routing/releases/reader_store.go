@@ -12,11 +12,11 @@ import (
 )
 
 // change applies the callback to a copy of a project's list, and stores the result if it differs from the stored list.
-func (r *Reader) change(ctx context.Context, w *watch, change func(*List)) error {
-	stored := r.lists.List(w.project)
+func (r *Reader) change(ctx context.Context, s *projectState, change func(*List)) error {
+	stored := r.lists.List(s.project)
 	l := stored.clone()
 	change(l)
-	used := r.usedProducts(w.project)
+	used := r.usedProducts(s.project)
 	l.cut(used)
 	l.settle(r.opts.Now())
 
@@ -26,9 +26,9 @@ func (r *Reader) change(ctx context.Context, w *watch, change func(*List)) error
 		if after, _ := json.Marshal(l); bytes.Equal(before, after) {
 			return nil
 		}
-		err := r.opts.Store.Save(ctx, w.term, w.project.secretName(), l)
+		err := r.opts.Store.Save(ctx, s.term, s.project.secretName(), l)
 		if err == nil {
-			r.logOmissions(w.project, stored, l)
+			r.logOmissions(s.project, stored, l)
 		}
 		if !errors.Is(err, webapi.ErrTooLarge) || files == 0 {
 			return err
