@@ -752,8 +752,8 @@ func TestListOutlivesItsRoutesFor90Days(t *testing.T) {
 		})
 		l.now = l.now.Add(step.later)
 
-		watches := l.update(t.Context())
-		assert.Len(t, watches, 1, "%s later: watched projects", step.later)
+		states := l.update(t.Context())
+		assert.Len(t, states, 1, "%s later: watched projects", step.later)
 		assert.Equal(t, step.kept, l.lists.List(project) != nil, "%s later: whether the list without routes is kept", step.later)
 		assert.NotNil(t, l.known(1).List, "%s later: list of the project with routes", step.later)
 	}
