@@ -75,11 +75,11 @@ const (
 
 // Checker checks files while this node is the leader. Only [Checker.Run] uses its state.
 type Checker struct {
-	opts    Options
-	client  *origin.Client
-	clients *useragent.Recognizer
-	files   []*file // most downloaded first
-	hosts   map[string]*host
+	opts         Options
+	originClient *origin.Client
+	clients      *useragent.Recognizer
+	files        []*file // most downloaded first
+	hosts        map[string]*host
 }
 
 // file is a file to which clients are redirected.
@@ -115,12 +115,12 @@ type host struct {
 
 // New returns a checker.
 func New(o Options) *Checker {
-	return &Checker{opts: o, client: newClient(o.Origins.Transport()), clients: useragent.New()}
+	return &Checker{opts: o, originClient: newOriginClient(o.Origins.Transport()), clients: useragent.New()}
 }
 
-// newClient returns the client for checks. It has no limits and no pauses, because each kind of check paces its own requests, and
+// newOriginClient returns the client for checks. It has no limits and no pauses, because each kind of check paces its own requests, and
 // must see what a host really answers.
-func newClient(transport http.RoundTripper) *origin.Client {
+func newOriginClient(transport http.RoundTripper) *origin.Client {
 	return origin.NewClient(transport, origin.Policy{})
 }
 
@@ -315,7 +315,7 @@ func (c *Checker) check(ctx context.Context, f *file, now time.Time) {
 		c.record(f, 0, now, now)
 		return
 	}
-	answer, err := c.client.Check(ctx, f.location)
+	answer, err := c.originClient.Check(ctx, f.location)
 	switch {
 	case ctx.Err() != nil:
 		return

@@ -141,7 +141,7 @@ func (t *Tester) routeDestination(routes *table.Table, d Download, i int) (desti
 var binaryFile = regexp.MustCompile(`(?i)\.(t?gz|xz|bz2|zst|tar|zip|7z|deb|rpm|apk|whl|jar|exe|msi|dmg|pkg|appimage|iso|sh|ps1)(\?|$)`)
 
 func (t *Tester) askFile(ctx context.Context, location string) int {
-	answer, err := t.client.Check(ctx, location)
+	answer, err := t.originClient.Check(ctx, location)
 	switch {
 	case !answer.Served() || !answer.IsPage:
 		return statusOf(answer, err)

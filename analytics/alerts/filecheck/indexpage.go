@@ -50,7 +50,7 @@ func (t *Tester) askIndex(ctx context.Context, address, fileName string) int {
 }
 
 func (t *Tester) readIndex(ctx context.Context, address string) indexPage {
-	resp, err := t.client.GetUncounted(ctx, address, http.Header{"Accept": {"text/html, */*;q=0.1"}})
+	resp, err := t.originClient.GetUncounted(ctx, address, http.Header{"Accept": {"text/html, */*;q=0.1"}})
 	if err != nil {
 		return indexPage{status: statusOfError(err)}
 	}

@@ -85,17 +85,17 @@ func (c *Checker) mirroredFiles(ctx context.Context) []*mirroredFile {
 // mirrors finds the files that mirrors lack. Their clients get these files from the next origin, and all other files from the
 // mirror, which may keep only recent releases. Only run uses its state.
 type mirrors struct {
-	pool      *origin.Pool
-	client    *origin.Client
-	files     []*mirroredFile
-	paused    map[string]time.Time // until when a mirror that fails gets no requests, by [origin.Key]
-	hasServed map[fileSetKey]bool  // whether a mirror has ever given the gateway a file of a package
-	updates   chan []*mirroredFile
+	pool         *origin.Pool
+	originClient *origin.Client
+	files        []*mirroredFile
+	paused       map[string]time.Time // until when a mirror that fails gets no requests, by [origin.Key]
+	hasServed    map[fileSetKey]bool  // whether a mirror has ever given the gateway a file of a package
+	updates      chan []*mirroredFile
 }
 
 func newMirrors(pool *origin.Pool) *mirrors {
 	return &mirrors{
-		pool: pool, client: newClient(pool.Transport()),
+		pool: pool, originClient: newOriginClient(pool.Transport()),
 		paused: map[string]time.Time{}, hasServed: map[fileSetKey]bool{}, updates: make(chan []*mirroredFile, 1),
 	}
 }
@@ -164,7 +164,7 @@ func (m *mirrors) due(now time.Time) (due *mirroredFile) {
 
 // check requests a file from its mirror.
 func (m *mirrors) check(ctx context.Context, f *mirroredFile, now time.Time) {
-	answer, err := m.client.Check(ctx, f.url)
+	answer, err := m.originClient.Check(ctx, f.url)
 	if ctx.Err() != nil {
 		return
 	}

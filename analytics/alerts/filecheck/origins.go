@@ -62,18 +62,18 @@ type fileSetKey struct{ packageID, origin string }
 
 // origins finds origins that refuse files. Only run uses its state.
 type origins struct {
-	pool     *origin.Pool
-	client   *origin.Client
-	view     func() *catalog.View
-	logger   *slog.Logger
-	fileSets map[fileSetKey]*fileSet
-	hosts    map[string]time.Time // when a host may be asked for the next file
-	updates  chan []*fileSet      // the file sets of the latest downloads
+	pool         *origin.Pool
+	originClient *origin.Client
+	view         func() *catalog.View
+	logger       *slog.Logger
+	fileSets     map[fileSetKey]*fileSet
+	hosts        map[string]time.Time // when a host may be asked for the next file
+	updates      chan []*fileSet      // the file sets of the latest downloads
 }
 
 func newOrigins(o *Options) *origins {
 	return &origins{
-		pool: o.Origins, client: newClient(o.Origins.Transport()), view: o.View, logger: o.Logger, fileSets: map[fileSetKey]*fileSet{},
+		pool: o.Origins, originClient: newOriginClient(o.Origins.Transport()), view: o.View, logger: o.Logger, fileSets: map[fileSetKey]*fileSet{},
 		hosts: map[string]time.Time{}, updates: make(chan []*fileSet),
 	}
 }
@@ -93,12 +93,12 @@ func (o *origins) request(ctx context.Context, s *fileSet) func() requested {
 	i := s.file % len(s.files)
 	files, others, mirror, compare := s.files, s.others, s.mirror, s.refusal == nil && s.replaceable()
 	served := func(url string) bool {
-		a, err := o.client.Check(ctx, url)
+		a, err := o.originClient.Check(ctx, url)
 		return err == nil && a.Served()
 	}
 	return func() requested {
 		r := requested{fileSet: s, url: files[i]}
-		r.answer, r.err = o.client.Check(ctx, r.url)
+		r.answer, r.err = o.originClient.Check(ctx, r.url)
 		if compare && r.err == nil && r.answer.Missing() {
 			r.lacking = slices.ContainsFunc(others[i], served)
 		}

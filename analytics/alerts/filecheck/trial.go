@@ -59,14 +59,14 @@ type TesterOptions struct {
 // source has requested may be personal, so it isn't tried. Where that leaves nothing to try, the latest release is tried.
 // A Tester is safe for concurrent use.
 type Tester struct {
-	opts    TesterOptions
-	client  *origin.Client
-	clients *useragent.Recognizer
+	opts         TesterOptions
+	originClient *origin.Client
+	clients      *useragent.Recognizer
 }
 
 // NewTester returns a tester.
 func NewTester(o TesterOptions) *Tester {
-	return &Tester{opts: o, client: newClient(o.Transport), clients: useragent.New()}
+	return &Tester{opts: o, originClient: newOriginClient(o.Transport), clients: useragent.New()}
 }
 
 // Move is a change of a package that may send its downloads elsewhere.
