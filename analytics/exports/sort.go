@@ -12,6 +12,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // Rows aren't stored by time: imports come in any order, and month files are sorted by package. A
@@ -31,8 +33,8 @@ func (x *export) eachSorted(ctx context.Context, s *statement, f func([]sql.Null
 		return fmt.Errorf("export: %w", err)
 	}
 	defer func() { err = errors.Join(err, file.Close(), os.Remove(file.Name())) }()
-	_, err = x.exec(ctx, "COPY ("+s.Text+") TO '"+strings.ReplaceAll(file.Name(), "'", "''")+
-		"' (FORMAT csv, HEADER false, PRESERVE_ORDER false, USE_TMP_FILE false)", s.Args)
+	_, err = x.exec(ctx, "COPY ("+s.Text+") TO "+sqltext.Quote(file.Name())+
+		" (FORMAT csv, HEADER false, PRESERVE_ORDER false, USE_TMP_FILE false)", s.Args)
 	if err != nil {
 		return fmt.Errorf("export: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // Subject is the owner, package and pixel of an event. Rows keep the names from when they were
@@ -218,9 +219,7 @@ func (n *Names) Today(table, packageColumn, pixelColumn string) string {
 func joinChanged(name, key string, changed map[string]string) string {
 	rows := make([]string, 0, len(changed))
 	for _, id := range slices.Sorted(maps.Keys(changed)) {
-		rows = append(rows, "("+literal(id)+", "+literal(changed[id])+")")
+		rows = append(rows, "("+sqltext.Quote(id)+", "+sqltext.Quote(changed[id])+")")
 	}
 	return " LEFT JOIN (VALUES " + strings.Join(rows, ", ") + ") " + name + "(id, today) ON " + name + ".id = " + key
 }
-
-func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }

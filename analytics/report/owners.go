@@ -8,6 +8,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // ByOwner is the organization or user that an event belongs to today. Reports group by it, but users can't filter by it: they
@@ -109,7 +110,7 @@ func (n *Names) InReach(owner string, reach catalog.Reach, subject string) (cond
 	}
 
 	if len(plain) > 0 {
-		s.Add(" OR owner IN (" + slicesx.Join(plain, ", ", literal) + ")") // binding a hundred parameters takes longer than most reports
+		s.Add(" OR owner IN (" + slicesx.Join(plain, ", ", sqltext.Quote) + ")") // binding a hundred parameters takes longer than most reports
 	}
 	if len(reach.Packages) > 0 {
 		s.Add(" OR package_id IN ("+placeholders("?", len(reach.Packages))+")", toAny(reach.Packages)...)
@@ -133,7 +134,7 @@ func replaced(key string, values map[string]string, otherwise string) string {
 
 	expression := "CASE " + key
 	for _, k := range slices.Sorted(maps.Keys(values)) {
-		expression += " WHEN " + literal(k) + " THEN " + literal(values[k])
+		expression += " WHEN " + sqltext.Quote(k) + " THEN " + sqltext.Quote(values[k])
 	}
 	return expression + " ELSE " + otherwise + " END"
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // Rollups are totals of full days (UTC), computed from the rows of the "events" view with the definitions of this package. The
@@ -102,9 +103,9 @@ func (q *Query) rollups(by []Dimension) (list []rollup) {
 		inOwnerTotals := d != ByPackage && slices.Contains(rolledDimensions, d)
 		keysAreRenamed := d == ByCompany
 		if q.usesOwnerTotals() && inOwnerTotals && !keysAreRenamed {
-			together = append(together, literal(string(d)))
+			together = append(together, sqltext.Quote(string(d)))
 		} else {
-			list = append(list, rollup{literal(string(d)), q.rollup(d)})
+			list = append(list, rollup{sqltext.Quote(string(d)), q.rollup(d)})
 		}
 	}
 

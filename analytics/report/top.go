@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/lib/items"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // Above these limits, top lists omit the number of unique sources. Counting them reads individual events instead of rollups,
@@ -103,7 +104,7 @@ func (p *plan) groupingSets(s *Statement, q Query, by []Dimension, figures, cond
 func groupings(by []Dimension) (name string, keys []string, sets string) {
 	for i, d := range by {
 		keys = append(keys, "d"+strconv.Itoa(i))
-		name += " WHEN GROUPING(" + keys[i] + ") = 0 THEN " + literal(string(d))
+		name += " WHEN GROUPING(" + keys[i] + ") = 0 THEN " + sqltext.Quote(string(d))
 	}
 	return "CASE" + name + " END", keys, "GROUPING SETS ((" + strings.Join(keys, "), (") + "))"
 }

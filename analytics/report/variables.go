@@ -9,6 +9,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report/personal"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/items"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // Variables are the variables of a period's newest events, among those that [Reader.withVariables] selects.
@@ -48,7 +49,7 @@ func (r *Reader) withVariables(q Query) string {
 	if view := r.catalog(); view != nil {
 		for _, id := range named {
 			if p := view.Package(id); p != nil && p.HasVariablesOfDownloads() {
-				ofDownloads = append(ofDownloads, literal(id))
+				ofDownloads = append(ofDownloads, sqltext.Quote(id))
 			}
 		}
 	}

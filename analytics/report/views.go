@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // SQLView is one of the views that SQL users can query besides "events". It uses the definitions of this package: bots are
@@ -95,7 +96,7 @@ func withLiterals(condition string, args []any) string {
 	var b strings.Builder
 	for i, part := range strings.Split(condition, "?") {
 		if i > 0 {
-			b.WriteString(literal(args[i-1].(string)))
+			b.WriteString(sqltext.Quote(args[i-1].(string)))
 		}
 		b.WriteString(part)
 	}

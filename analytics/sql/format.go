@@ -16,6 +16,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/tallygate/tallygate/cluster/lib/sheet"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
@@ -296,7 +297,7 @@ func CopyParquet(w io.Writer, dir, statement string, order Order, run func(text 
 	path := filepath.Join(dir, uuid.NewString()+".parquet")
 	defer func() { _ = os.Remove(path) }() // if this fails, the next start removes the file
 	options := fmt.Sprintf("FORMAT parquet, COMPRESSION zstd, ROW_GROUP_SIZE 20480, PRESERVE_ORDER %t", order)
-	res, err := run("COPY (" + statement + ") TO '" + strings.ReplaceAll(path, "'", "''") + "' (" + options + ")")
+	res, err := run("COPY (" + statement + ") TO " + sqltext.Quote(path) + " (" + options + ")")
 	if err != nil {
 		return 0, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -72,9 +73,9 @@ func newRandomHistory(t *testing.T, seed uint64) *randomHistory {
 
 	name := h.store.folder.fileName(h.store.MonthFiles()[1].Path)
 	newer := columnNames(columnsWhere(event.Columns, func(c *event.Column) bool { return c.Since > 0 }))
-	mustExec(t, h.store, fmt.Sprintf(`COPY (SELECT * EXCLUDE (owner, month, %s) FROM %s) TO %s`, newer, parquetFile(name), literal(name)))
-	mustExec(t, h.store, fmt.Sprintf(`UPDATE archive_files SET version = NULL, sha256 = NULL, bytes = %d WHERE ends_with(%s, file)`, fileSize(name), literal(name)))
-	mustExec(t, h.store, `DELETE FROM rolled_days WHERE day = `+literal(h.days[2].Format(time.DateOnly))) // it has lost its marks
+	mustExec(t, h.store, fmt.Sprintf(`COPY (SELECT * EXCLUDE (owner, month, %s) FROM %s) TO %s`, newer, parquetFile(name), sqltext.Quote(name)))
+	mustExec(t, h.store, fmt.Sprintf(`UPDATE archive_files SET version = NULL, sha256 = NULL, bytes = %d WHERE ends_with(%s, file)`, fileSize(name), sqltext.Quote(name)))
+	mustExec(t, h.store, `DELETE FROM rolled_days WHERE day = `+sqltext.Quote(h.days[2].Format(time.DateOnly))) // it has lost its marks
 	h.store = restart(t, h.store)
 	return h
 }

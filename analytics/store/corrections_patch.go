@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -102,11 +103,11 @@ func (p *filePatch) patchedColumns() []string { return slices.Sorted(maps.Keys(p
 
 // joined returns a FROM clause, without the keyword, that joins each row f of the file with its patch p.
 func (p *filePatch) joined() string {
-	types := slicesx.Join(p.patchedColumns(), ", ", func(name string) string { return literal(name) + ": 'VARCHAR'" })
+	types := slicesx.Join(p.patchedColumns(), ", ", func(name string) string { return sqltext.Quote(name) + ": 'VARCHAR'" })
 
 	// If most lines are empty objects, DuckDB would guess that each line is the value of a single column.
 	const options = "format = 'newline_delimited', records = true, auto_detect = false, hive_partitioning = false"
-	return p.original + " f POSITIONAL JOIN read_json(" + literal(p.path) + ", " + options + ", columns = {" + types + "}) p"
+	return p.original + " f POSITIONAL JOIN read_json(" + sqltext.Quote(p.path) + ", " + options + ", columns = {" + types + "}) p"
 }
 
 // newValue returns the expression for a column of the copy.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -46,7 +47,7 @@ func (e FileEraser) Erase(ctx context.Context, from, to string) (changed int64, 
 	}
 
 	write := func(conn *sql.Conn) error {
-		statement := fmt.Sprintf("COPY %s TO %s (%s)", patch.patchedRows(x.columns), literal(to), s.opts.parquetOptions())
+		statement := fmt.Sprintf("COPY %s TO %s (%s)", patch.patchedRows(x.columns), sqltext.Quote(to), s.opts.parquetOptions())
 		if err := run(ctx, conn, statement); err != nil {
 			return err
 		}
@@ -85,7 +86,7 @@ func (x *fileErasure) describe(ctx context.Context, conn *sql.Conn) (err error) 
 
 // withoutFolders returns the SQL table expression that reads a Parquet file without deriving columns from its folder names.
 func withoutFolders(name string) string {
-	return "read_parquet(" + literal(name) + ", hive_partitioning = false)"
+	return "read_parquet(" + sqltext.Quote(name) + ", hive_partitioning = false)"
 }
 
 // readErasable returns the rows with numbers in [first, end) that an erasure may change.

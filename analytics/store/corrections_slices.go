@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // slice is a part of the stored rows that one transaction judges.
@@ -82,7 +83,7 @@ func (s *Store) rowsOf(sl slice, selected report.Statement) (from report.Stateme
 	} else {
 		within := fmt.Sprintf("row >= %d AND row < %d", sl.from, sl.to)
 		from.Add(s.folder.numberedRows(s.folder.monthFiles.Load().files[sl.file]) + " WHERE " + within)
-		from.Add(" AND row NOT IN (SELECT row FROM archive_gone WHERE file = " + literal(sl.file) + " AND " + within + ")")
+		from.Add(" AND row NOT IN (SELECT row FROM archive_gone WHERE file = " + sqltext.Quote(sl.file) + " AND " + within + ")")
 	}
 	from.Add(" AND "+selected.Text, selected.Args...)
 	return from

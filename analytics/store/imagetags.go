@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/imagetags"
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
@@ -91,7 +92,7 @@ func (s *Store) AddTag(ctx context.Context, tag imagetags.Tag) error {
 // TagsOf implements [imagetags.Store].
 func (s *Store) TagsOf(ctx context.Context, packageID string) (tags []string, err error) {
 	err = s.read(ctx, func(conn *sql.Conn) error {
-		tags, err = column[string](ctx, conn, `SELECT DISTINCT image_tag FROM image_tags WHERE image_id = `+literal(packageID))
+		tags, err = column[string](ctx, conn, `SELECT DISTINCT image_tag FROM image_tags WHERE image_id = `+sqltext.Quote(packageID))
 		return err
 	})
 	return tags, err

@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/imagetags"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -174,7 +175,7 @@ func TestDigestWithSeveralTags(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			addTag(t, s, tt.other, tt.name)
 			addTag(t, s, tt.preferred, tt.name)
-			expectRows(t, s, `SELECT tag FROM digests WHERE digest = `+literal(tt.name), tt.preferred)
+			expectRows(t, s, `SELECT tag FROM digests WHERE digest = `+sqltext.Quote(tt.name), tt.preferred)
 		})
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/duckdb/duckdb-go/v2"
+
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // The driver makes one call into C for each value, even for NULL. But most text columns have the same value in all rows of a
@@ -44,7 +46,7 @@ func textLiteral(s string) string {
 	if s == "" {
 		return "NULL"
 	}
-	return literal(s)
+	return sqltext.Quote(s)
 }
 
 // driverTypes maps the SQL type of a column to the driver's constant.

@@ -8,6 +8,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // A package that was created again on a new server has a different ID than in the old server's backup. A restore joins the two
@@ -49,8 +50,8 @@ func Join(ctx context.Context, o Options, newIDs map[string]string) (joined map[
 			`INSERT INTO image_tags SELECT new_id, image_digest, image_tag FROM image_tags JOIN joins ON image_id = package_id EXCEPT FROM image_tags`,
 
 			// Judge the rows again, because the scopes of the rules that judged them name the former ID.
-			`INSERT INTO unjudged SELECT `+literal(encodeScope(corrections.Judged))+` EXCEPT FROM unjudged`,
-			`INSERT INTO unjudged SELECT `+literal(encodeScope(corrections.Excluded))+` EXCEPT FROM unjudged`,
+			`INSERT INTO unjudged SELECT `+sqltext.Quote(encodeScope(corrections.Judged))+` EXCEPT FROM unjudged`,
+			`INSERT INTO unjudged SELECT `+sqltext.Quote(encodeScope(corrections.Excluded))+` EXCEPT FROM unjudged`,
 
 			`DROP TABLE joins`,
 			`CHECKPOINT`)
@@ -65,7 +66,7 @@ const expiredTotals = `rollup_package WHERE day IN (SELECT day FROM rolled_days 
 func (s *Store) listJoins(ctx context.Context, newIDs map[string]string) error {
 	statements := []string{`CREATE TABLE joins (package_id VARCHAR, new_id VARCHAR)`}
 	for from, to := range newIDs {
-		statements = append(statements, `INSERT INTO joins VALUES (`+literal(from)+`, `+literal(to)+`)`)
+		statements = append(statements, `INSERT INTO joins VALUES (`+sqltext.Quote(from)+`, `+sqltext.Quote(to)+`)`)
 	}
 	return run(ctx, s.engine.instance(), statements...)
 }
@@ -145,7 +146,7 @@ func UnknownPackages(ctx context.Context, o Options, ids *catalog.IDs) (unknown 
 func EarlierJoins(ctx context.Context, o Options, other string, packages []catalog.Orphan) (map[string]string, error) {
 	// Sample one row per package, day and import. One row per package wouldn't do, because all rows of an import may have been
 	// removed as twins.
-	ids := slicesx.Join(packages, ", ", func(p catalog.Orphan) string { return literal(p.ID) })
+	ids := slicesx.Join(packages, ", ", func(p catalog.Orphan) string { return sqltext.Quote(p.ID) })
 	sample := `SELECT max(struct_pack(incarnation, sequence, position, package_id))::VARCHAR FROM events_all
 		WHERE package_id IN (` + ids + `) GROUP BY package_id, import_id, time::DATE`
 

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // Before a copy of another node's database replaces the local database, a merge adds everything to the copy that exists only
@@ -57,7 +59,7 @@ func (s *Store) addTo(ctx context.Context, path string) error {
 	}
 	defer conn.Close()
 
-	if err := run(ctx, conn, "ATTACH "+literal(path)+" AS "+mergedName); err != nil {
+	if err := run(ctx, conn, "ATTACH "+sqltext.Quote(path)+" AS "+mergedName); err != nil {
 		return err
 	}
 

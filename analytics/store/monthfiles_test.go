@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -46,7 +47,7 @@ func TestOldMonthsMoveToFilesInHiveLayout(t *testing.T) {
 		assert.False(t, f.Missing, "%s is missing", f.Path)
 		assert.True(t, f.Current, "%s is current", f.Path)
 
-		name := literal(filepath.Join(s.MonthFilesDir(), f.Path))
+		name := sqltext.Quote(filepath.Join(s.MonthFilesDir(), f.Path))
 		columns := query(t, s, `SELECT string_agg(name || ' ' || coalesce(type, '') || ' ' || coalesce(logical_type, ''), ', ' ORDER BY name) FROM parquet_schema(`+name+`) WHERE name IN ('id', 'owner', 'sequence', 'time')`)
 		const want = "id BYTE_ARRAY , sequence INT64 , time INT64 TimestampType(isAdjustedToUTC=0, unit=TimeUnit(MILLIS=<null>, MICROS=MicroSeconds(), NANOS=<null>))"
 		assert.Equal(t, want, columns, "Parquet columns")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // chunk selects the rows of an owner's month that go into one file. It covers a range of packages or, if a package has too many
@@ -34,14 +35,14 @@ func OwnerDir(owner string) string { return "owner=" + escape(owner) }
 
 // where returns the condition for the rows of a chunk.
 func (p ownerMonth) where(c chunk) string {
-	return fmt.Sprintf("%s AND coalesce(package_id, '') BETWEEN %s AND %s", p.between(c.from, c.to), literal(c.first), literal(c.last))
+	return fmt.Sprintf("%s AND coalesce(package_id, '') BETWEEN %s AND %s", p.between(c.from, c.to), sqltext.Quote(c.first), sqltext.Quote(c.last))
 }
 
 // between returns the condition for the owner's rows in [from, to).
 func (p ownerMonth) between(from, to int64) string {
 	owner := "owner IS NULL"
 	if p.owner.Valid {
-		owner = "owner = " + literal(p.owner.String)
+		owner = "owner = " + sqltext.Quote(p.owner.String)
 	}
 	return fmt.Sprintf("%s AND time >= %s AND time < %s", owner, timestamp(from), timestamp(to))
 }
@@ -123,7 +124,7 @@ func (m *monthFolder) writeFile(ctx context.Context, conn *sql.Conn, f file, fro
 		return f, err
 	}
 
-	statement := fmt.Sprintf(`COPY (SELECT %s FROM %s) TO %s (%s)`, toFile(), from.Text, literal(name), m.opts.parquetOptions())
+	statement := fmt.Sprintf(`COPY (SELECT %s FROM %s) TO %s (%s)`, toFile(), from.Text, sqltext.Quote(name), m.opts.parquetOptions())
 	written, err := execCount(ctx, conn, statement, from.Args...)
 	if err != nil {
 		return f, err

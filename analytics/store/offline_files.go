@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // Between the steps of a restore, every row in the restored store's month files is valid. A step that changes, removes or expires
@@ -73,7 +75,7 @@ func (s *Store) loadFiles(ctx context.Context, paths []string) error {
 
 	for _, path := range paths {
 		f := s.folder.monthFiles.Load().files[path]
-		ofFile := " WHERE file = " + literal(path)
+		ofFile := " WHERE file = " + sqltext.Quote(path)
 		err := run(ctx, s.engine.writer,
 			"INSERT INTO events_raw BY NAME SELECT "+fromFile(f.version)+" FROM "+parquetFile(s.folder.fileName(path))+
 				" WHERE file_row_number NOT IN (SELECT row FROM archive_gone"+ofFile+") AND "+isUnexpired,

@@ -7,6 +7,7 @@ import (
 	"path"
 
 	"github.com/tallygate/tallygate/analytics/corrections"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // Copies are the files from which [Rebuild] makes a store. The files may have been written at different times. If a row is in
@@ -206,6 +207,6 @@ var derivedFromRows = []string{
 	addTagsOfRows("events_all"),
 	`DROP TABLE unique_ids`,
 	`DELETE FROM company_names`, // readCompanies scans the month files only if this table is empty
-	`INSERT INTO unjudged VALUES (` + literal(encodeScope(corrections.Judged)) + `)`, // the files may have been judged by different rules
-	`INSERT INTO unjudged VALUES (` + literal(encodeScope(corrections.Excluded)) + `)`,
+	`INSERT INTO unjudged VALUES (` + sqltext.Quote(encodeScope(corrections.Judged)) + `)`, // the files may have been judged by different rules
+	`INSERT INTO unjudged VALUES (` + sqltext.Quote(encodeScope(corrections.Excluded)) + `)`,
 }

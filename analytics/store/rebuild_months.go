@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -37,7 +38,7 @@ func (s *Store) byMonth(paths []string) [][]*copiedFile {
 
 // nameList returns the names of files as a list in SQL.
 func nameList(files []*copiedFile) string {
-	return "[" + slicesx.Join(files, ", ", func(f *copiedFile) string { return literal(f.name) }) + "]"
+	return "[" + slicesx.Join(files, ", ", func(f *copiedFile) string { return sqltext.Quote(f.name) }) + "]"
 }
 
 // copiedRows returns the SQL table expression that reads the files.

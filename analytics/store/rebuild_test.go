@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -208,7 +209,7 @@ func TestRebuildReadsFilesOfOlderSchemas(t *testing.T) {
 	for _, path := range []string{original.MonthFiles()[1].Path, c.find("2024-04-10"), c.find("2024-04-12")} {
 		name := filepath.Join(original.ExportDir(), filepath.Base(path))
 		require.NoError(t, os.Rename(c.name(path), name))
-		mustExec(t, original, "COPY (SELECT * EXCLUDE ("+added+") FROM "+literal(name)+") TO "+literal(name+".old")+" (FORMAT parquet)")
+		mustExec(t, original, "COPY (SELECT * EXCLUDE ("+added+") FROM "+sqltext.Quote(name)+") TO "+sqltext.Quote(name+".old")+" (FORMAT parquet)")
 		c.put(path, name+".old")
 	}
 
@@ -229,7 +230,7 @@ func TestRebuildNamesTheDamagedFiles(t *testing.T) {
 		require.NoError(t, err)
 		name := filepath.Join(original.ExportDir(), filepath.Base(path))
 		require.NoError(t, os.WriteFile(name, content, 0o600))
-		offsets, err := column[int](t.Context(), original.engine.instance(), "SELECT data_page_offset FROM parquet_metadata("+literal(name)+") WHERE path_in_schema = 'version'")
+		offsets, err := column[int](t.Context(), original.engine.instance(), "SELECT data_page_offset FROM parquet_metadata("+sqltext.Quote(name)+") WHERE path_in_schema = 'version'")
 		require.NoError(t, err)
 
 		copy(content[offsets[0]:], bytes.Repeat([]byte{0xff}, 16))
@@ -249,7 +250,7 @@ func TestErasureDuringARestoreLeavesNoFileWithTheValue(t *testing.T) {
 	require.NoError(t, Correct(t.Context(), o, c.View()))
 
 	s := open(t, o)
-	files := literal(filepath.Join(s.MonthFilesDir(), "*", "*", "*.parquet"))
+	files := sqltext.Quote(filepath.Join(s.MonthFilesDir(), "*", "*", "*.parquet"))
 	expectRows(t, s, `SELECT count(variables['email']) FROM `+files, "0")
 	expectRows(t, s, `SELECT count(*), count(variables['email']) FROM events_all`, "6,0")
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // Day selects an owner's events of one day that are in no month file.
@@ -116,7 +117,7 @@ func (s *Store) copyOfDay(day Day, file string) string {
 	} else {
 		options += ", PRESERVE_ORDER false"
 	}
-	return fmt.Sprintf("COPY (%s) TO %s (%s)", query, literal(file), options)
+	return fmt.Sprintf("COPY (%s) TO %s (%s)", query, sqltext.Quote(file), options)
 }
 
 // awaitWriter waits until the set of month files in memory matches the last commit. A move or an expiry commits first, and updates

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -114,7 +115,7 @@ func TestOnlyDaysThatFitInMemoryAreSorted(t *testing.T) {
 		_, err = s.WriteDay(t.Context(), days[0], file)
 		require.NoError(t, err)
 
-		expectRows(t, s, "SELECT string_agg(package_id, ' ') FROM read_parquet("+literal(file)+")", want)
+		expectRows(t, s, "SELECT string_agg(package_id, ' ') FROM read_parquet("+sqltext.Quote(file)+")", want)
 
 		// Keeping the order takes as much memory, but a small file doesn't show it.
 		statement, isLarge := s.copyOfDay(days[0], file), fileRows < 3

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/store/lookup"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // Rows older than the retention are deleted; rollups are kept. A day expires as a whole, after its rollups have existed for
@@ -312,8 +313,8 @@ func (s *Store) expiryStatements(days []int64, dropped []file) (statements []str
 
 	for _, f := range dropped {
 		statements = append(statements,
-			"DELETE FROM archive_files WHERE file = "+literal(f.path),
-			"DELETE FROM archive_gone WHERE file = "+literal(f.path))
+			"DELETE FROM archive_files WHERE file = "+sqltext.Quote(f.path),
+			"DELETE FROM archive_gone WHERE file = "+sqltext.Quote(f.path))
 	}
 	return statements
 }

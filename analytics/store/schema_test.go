@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -33,14 +34,14 @@ func TestStoresOfTheFirstReleaseAreUpgraded(t *testing.T) {
 	}
 	const columns = `* EXCLUDE (owner) REPLACE (id::BLOB AS id, origin_id::BLOB AS origin_id, endpoint_id::BLOB AS endpoint_id,
 		incarnation::BLOB AS incarnation, asn::BIGINT AS asn, sequence::BIGINT AS sequence)`
-	size := "(SELECT size FROM read_blob(" + literal(file) + "))"
+	size := "(SELECT size FROM read_blob(" + sqltext.Quote(file) + "))"
 	for _, statement := range []string{
 		string(schema),
 		`CREATE TABLE IF NOT EXISTS schema_migrations (version INTEGER NOT NULL, applied TIMESTAMP NOT NULL)`,
 		`INSERT INTO schema_migrations VALUES (7, now()::TIMESTAMP)`,
 		row("2026-03-01", "binary-download", false, true, true, 0),
-		"COPY (SELECT " + columns + " FROM events_raw) TO " + literal(file) + " (FORMAT parquet)",
-		"INSERT INTO archive_files VALUES (" + literal(path) + ", 'acme', '2026-03-01', '2026-03-01', 1, " + size + ", now()::TIMESTAMP)",
+		"COPY (SELECT " + columns + " FROM events_raw) TO " + sqltext.Quote(file) + " (FORMAT parquet)",
+		"INSERT INTO archive_files VALUES (" + sqltext.Quote(path) + ", 'acme', '2026-03-01', '2026-03-01', 1, " + size + ", now()::TIMESTAMP)",
 		`DELETE FROM events_raw`,
 		row("2026-11-01", "manifest-fetch", false, true, true, 1),
 		row("2026-11-02", "manifest-fetch", false, false, true, 2),

@@ -14,6 +14,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // backUp returns the snapshot for a backup.
@@ -123,7 +124,7 @@ func TestABackupReadsFilesThatGotTheirChecksumLater(t *testing.T) {
 	path, _ := damageFile(t, s, "a sector of the rows")
 	sum, err := checksumOf(s.folder.fileName(path))
 	require.NoError(t, err)
-	mustExec(t, s, `UPDATE archive_files SET version = 12, sha256 = `+literal(sum)+` WHERE file = `+literal(path))
+	mustExec(t, s, `UPDATE archive_files SET version = 12, sha256 = `+sqltext.Quote(sum)+` WHERE file = `+sqltext.Quote(path))
 
 	_, _, err = restart(t, s).SnapshotWithFiles(t.Context())
 	assert.ErrorContains(t, err, path)

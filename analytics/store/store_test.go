@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -157,9 +158,9 @@ func TestFailedWritesStoreAllOrNothingAndCanBeRepeated(t *testing.T) {
 					t.Errorf("%s: no error", step)
 				}
 			}()
-			expectRows(t, s, `SELECT count(*) FROM events WHERE package_id = `+literal(image), stored)
+			expectRows(t, s, `SELECT count(*) FROM events WHERE package_id = `+sqltext.Quote(image), stored)
 			mustWrite(t, s, messages...)
-			expectRows(t, s, `SELECT count(*), count(*) FILTER (counted) FROM events WHERE package_id = `+literal(image), "2,1")
+			expectRows(t, s, `SELECT count(*), count(*) FILTER (counted) FROM events WHERE package_id = `+sqltext.Quote(image), "2,1")
 		}
 	}
 }
@@ -228,7 +229,7 @@ func TestConnectionsHaveTheSameSettings(t *testing.T) {
 	t.Setenv("TZ", "Pacific/Kiritimati") // 14 hours ahead
 	s := open(t, Options{MemoryLimit: 300 << 20, Threads: 3})
 	expectRows(t, s, `SELECT current_setting('memory_limit'), current_setting('threads'), current_setting('temp_directory')`, "300.0 MiB,3,"+s.opts.spillDir())
-	outside := literal(filepath.Join(t.TempDir(), "out.csv"))
+	outside := sqltext.Quote(filepath.Join(t.TempDir(), "out.csv"))
 	for _, statement := range []string{"SET threads = 1", "COPY (SELECT 1) TO " + outside} {
 		if err := run(t.Context(), s.engine.instance(), statement); err == nil {
 			t.Errorf("%s is allowed", statement)
@@ -408,7 +409,7 @@ func TestUniqueIDsReplaceEventsOfTheSameScope(t *testing.T) {
 			for messages := range slices.Chunk([]Message{message(sequence-1, &c.first), message(sequence, &c.second)}, perWrite) {
 				mustWrite(t, s, messages...)
 			}
-			expectRows(t, s, `SELECT path FROM events_raw WHERE unique_id = `+literal(id)+` ORDER BY path`, c.want)
+			expectRows(t, s, `SELECT path FROM events_raw WHERE unique_id = `+sqltext.Quote(id)+` ORDER BY path`, c.want)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -91,7 +92,7 @@ func checkFolders(dir string) error {
 
 // parquetFile returns the SQL table expression that reads one Parquet file, and takes owner and month from its folder names.
 func parquetFile(name string) string {
-	return "read_parquet(" + literal(name) + ", " + hiveOptions + ")"
+	return "read_parquet(" + sqltext.Quote(name) + ", " + hiveOptions + ")"
 }
 
 // fromFile returns the select list that converts a file's columns back to the table's types. version is the file's schema
@@ -169,7 +170,7 @@ func (set *monthFileSet) filesByBranch() (groups [][]file) {
 func (set *monthFileSet) branchQuery(dir string, files []file) string {
 	prefix := dir + string(filepath.Separator)
 	recordedPath := fmt.Sprintf("substr(f.filename, %d)", len([]rune(prefix))+1)
-	names := slicesx.Join(files, ", ", func(f file) string { return literal(filepath.Join(dir, filepath.FromSlash(f.path))) })
+	names := slicesx.Join(files, ", ", func(f file) string { return sqltext.Quote(filepath.Join(dir, filepath.FromSlash(f.path))) })
 	lo, hi := monthBounds(files[0].month)
 
 	query := "SELECT " + recordedPath + " AS file, f.file_row_number AS row, " + fromFile(files[0].version) +
@@ -180,7 +181,7 @@ func (set *monthFileSet) branchQuery(dir string, files []file) string {
 	var withGoneRows []string
 	for _, f := range files {
 		if set.gone[f.path] {
-			withGoneRows = append(withGoneRows, literal(f.path))
+			withGoneRows = append(withGoneRows, sqltext.Quote(f.path))
 		}
 	}
 	if len(withGoneRows) > 0 {

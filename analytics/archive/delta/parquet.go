@@ -11,12 +11,13 @@ import (
 	_ "github.com/duckdb/duckdb-go/v2" // the driver
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // Parquet encodes a few rows as a Parquet file. The JSON field names of the rows must match the column names. scratch is a
 // directory for temporary files.
 func Parquet[T any](ctx context.Context, scratch string, columns []Column, rows []T) ([]byte, error) {
-	types := slicesx.Join(columns, ", ", func(c Column) string { return literal(c.Name) + ": " + literal(c.Type) })
+	types := slicesx.Join(columns, ", ", func(c Column) string { return sqltext.Quote(c.Name) + ": " + sqltext.Quote(c.Type) })
 	return convert(ctx, scratch, jsonLines(rows),
 		"COPY (FROM read_json($in, format = 'newline_delimited', hive_partitioning = false, columns = {"+types+"})) TO $out (FORMAT parquet)")
 }
@@ -41,10 +42,8 @@ func convert(ctx context.Context, scratch string, content []byte, statement stri
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 
-	if _, err := db.ExecContext(ctx, strings.NewReplacer("$in", literal(in), "$out", literal(out)).Replace(statement)); err != nil {
+	if _, err := db.ExecContext(ctx, strings.NewReplacer("$in", sqltext.Quote(in), "$out", sqltext.Quote(out)).Replace(statement)); err != nil {
 		return nil, err
 	}
 	return os.ReadFile(out)
 }
-
-func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }

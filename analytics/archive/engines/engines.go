@@ -9,6 +9,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -41,7 +42,7 @@ var dialects = map[Engine]dialect{
 	Trino: {
 		prepare: func(at Location) []string {
 			register := func(name, folder string) string {
-				return fmt.Sprintf("CALL delta.system.register_table(schema_name => '%s', table_name => '%s', table_location => %s)", schema, name, literal(at.uri("s3", folder)))
+				return fmt.Sprintf("CALL delta.system.register_table(schema_name => '%s', table_name => '%s', table_location => %s)", schema, name, sqltext.Quote(at.uri("s3", folder)))
 			}
 			return []string{"CREATE SCHEMA IF NOT EXISTS " + trinoSchema, "USE " + trinoSchema, register(recordedTable, ""), register(namesTable, NamesDir)}
 		},
@@ -61,16 +62,18 @@ var dialects = map[Engine]dialect{
 		prepare: func(Location) []string { return []string{"CREATE DATABASE IF NOT EXISTS " + schema, "USE " + schema} },
 		table: func(at Location, _, folder string) string {
 			if at.Bucket == "" {
-				return "deltaLakeLocal(" + literal(at.path(folder)) + ")"
+				return "deltaLakeLocal(" + sqltext.Quote(at.path(folder)) + ")"
 			}
-			return "deltaLake(" + literal(at.url(folder)) + ")"
+			return "deltaLake(" + sqltext.Quote(at.url(folder)) + ")"
 		},
 		uuid: "toUUIDOrNull(hex(%s))",
 	},
 	DuckDB: {
 		prepare: func(Location) []string { return []string{"INSTALL delta", "SET TimeZone = 'UTC'"} },
-		table:   func(at Location, _, folder string) string { return "delta_scan(" + literal(at.uri("s3", folder)) + ")" },
-		uuid:    "CAST(%s AS UUID)",
+		table: func(at Location, _, folder string) string {
+			return "delta_scan(" + sqltext.Quote(at.uri("s3", folder)) + ")"
+		},
+		uuid: "CAST(%s AS UUID)",
 	},
 }
 
@@ -127,5 +130,3 @@ func (d dialect) selected(c *event.Column) string {
 	}
 	return value + " AS " + c.Name
 }
-
-func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // shortAfterPrefix captures the rest of a tag such as distroless-1.4 or sha-4821937. [OfTag] finds no version there, but the tag
@@ -40,7 +41,7 @@ func ReleaseKeySQL(kind catalog.PackageType, column string) string {
 		version := "coalesce(nullif(" + OfTagSQL(column) + ", ''), nullif(" + short + ", ''))"
 		return "if(" + matchesSQL(column, movingTag) + ", " + bare + ", coalesce(lower(" + version + "), " + bare + "))"
 	case catalog.Python:
-		return "regexp_replace(" + bare + ", " + literal(pythonRelease) + `, '\1\2')`
+		return "regexp_replace(" + bare + ", " + sqltext.Quote(pythonRelease.String()) + `, '\1\2')`
 	case catalog.File:
 		return extractSQL(bare, beforeBuild)
 	}

@@ -8,7 +8,8 @@ package versioning
 
 import (
 	"regexp"
-	"strings"
+
+	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
 // The marks of pre-releases. A word counts anywhere in a version. Letters count only right after the numbers, because hashes of
@@ -66,15 +67,11 @@ func extract(text string, pattern *regexp.Regexp) string {
 	return ""
 }
 
+// extractSQL is [extract] in SQL. DuckDB and Go both use the syntax of RE2.
 func extractSQL(column string, pattern *regexp.Regexp) string {
-	return "regexp_extract(" + column + ", " + literal(pattern) + ", 1)"
+	return "regexp_extract(" + column + ", " + sqltext.Quote(pattern.String()) + ", 1)"
 }
 
 func matchesSQL(column string, pattern *regexp.Regexp) string {
-	return "regexp_matches(" + column + ", " + literal(pattern) + ")"
-}
-
-// literal returns a pattern as an SQL string. DuckDB and Go both use the syntax of RE2.
-func literal(pattern *regexp.Regexp) string {
-	return "'" + strings.ReplaceAll(pattern.String(), "'", "''") + "'"
+	return "regexp_matches(" + column + ", " + sqltext.Quote(pattern.String()) + ")"
 }
