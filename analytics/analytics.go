@@ -115,7 +115,7 @@ type Analytics struct {
 	database string // the store's [archive.DatabaseID]
 	archiver archiver
 	triggers *archiveTriggers // nil without a store
-	reports  peers.Reports
+	reports  *report.Client
 	sql      peers.Statements
 	exports  peers.Exports
 	lookup   lookup.Store // nil: no store, and no other nodes
@@ -294,7 +294,7 @@ func (a *Analytics) NetworksUpdater() *geo.Updater { return a.updater }
 
 // Reports returns statistics. If this node has no working store, it asks the nearest node that has
 // one. Without other nodes, it returns report.ErrDisabled.
-func (a *Analytics) Reports() peers.Reports { return a.reports }
+func (a *Analytics) Reports() *report.Client { return a.reports }
 
 // SQL runs statements on the store that answers [Analytics.Reports]. Without a store or a cluster, they fail with sql.ErrDisabled.
 func (a *Analytics) SQL() peers.Statements { return a.sql }

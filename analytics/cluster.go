@@ -79,6 +79,6 @@ func (a *Analytics) askOthers(o *Options, own *peers.Queries) {
 		remote.Lacks = a.catchUp.Incomplete
 	}
 	a.expired = &peers.Expired{Self: o.NodeID, Peers: o.Cluster.Peers, Caller: o.Cluster.Caller}
-	a.reports, a.sql, a.exports = remote, remote, peers.RemoteExports{Remote: remote}
+	a.reports, a.sql, a.exports = remote.Reports(), remote, peers.RemoteExports{Remote: remote}
 	a.lookup = remote
 }

@@ -322,14 +322,17 @@ func mixed(dice *mathrand.Rand, n int) []*event.Event {
 }
 
 // compareReports calls each method with the same arguments, and expects the same results.
-func compareReports(t *testing.T, got, want peers.Reports) {
+func compareReports(t *testing.T, got, want *report.Client) {
 	zone, err := time.LoadLocation("Asia/Tokyo")
 	require.NoError(t, err)
 	day := func(n int) time.Time {
 		y, m, d := time.Now().In(zone).Date()
 		return time.Date(y, m, d+n, 0, 0, 0, 0, zone)
 	}
-	for method := range reflect.TypeFor[peers.Reports]().Methods() {
+	for method, bound := range reflect.ValueOf(want).Methods() {
+		if method.Name == "Do" {
+			continue
+		}
 		values := []any{
 			t.Context(),
 			report.Query{Owner: "acme", From: day(-1), To: day(1), Zone: zone},
@@ -346,11 +349,12 @@ func compareReports(t *testing.T, got, want peers.Reports) {
 			report.Selection{Owner: "acme"},
 		}
 		var args []reflect.Value
-		for in := range method.Type.Ins() {
+		for in := range bound.Type().Ins() {
 			i := slices.IndexFunc(values, func(v any) bool { return reflect.TypeOf(v).AssignableTo(in) })
+			require.NotEqual(t, -1, i, "%s takes a %s; add one to the values of this test", method.Name, in)
 			args, values = append(args, reflect.ValueOf(values[i])), slices.Delete(values, i, i+1)
 		}
-		call := func(r peers.Reports) string {
+		call := func(r *report.Client) string {
 			out := reflect.ValueOf(r).MethodByName(method.Name).Call(args)
 			text, err := json.Marshal(out[0].Interface())
 			assert.NoError(t, err, "encoding the result of %s", method.Name)

@@ -89,7 +89,7 @@ func BenchmarkDashboard(b *testing.B) {
 func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // timePanels returns the time that each panel's query takes.
-func timePanels(b *testing.B, r *report.Reader, q report.Query) (times map[string]time.Duration, names []string) {
+func timePanels(b *testing.B, r *report.Client, q report.Query) (times map[string]time.Duration, names []string) {
 	ctx := context.Background()
 	times = map[string]time.Duration{}
 	timed := func(name string, f func() error) {

@@ -70,7 +70,7 @@ func TestFailuresAreThoseOfTheSubject(t *testing.T) {
 	n.origins.SetFileChecks(origin.FileChecks{Changed: time.Now(), Refusals: []origin.Refusal{refused}})
 	want := report.Failure{PackageID: "agent", Origin: "b.example", Status: refused.Status, Since: refused.Since, Answer: refused.Answer, Retry: refused.Retry, Failover: true}
 	for subject, count := range map[[2]string]int{{"acme", "agent"}: 1, {"acme", "rocket"}: 0, {"orbit", ""}: 0} {
-		list, err := originReports{n.analytics.Reports(), n.clusterLayer}.Failures(t.Context(), report.Query{Owner: subject[0], PackageID: subject[1], From: time.Now().Add(-time.Hour), To: time.Now()}, 10)
+		list, err := n.reportsWithRefusals().Failures(t.Context(), report.Query{Owner: subject[0], PackageID: subject[1], From: time.Now().Add(-time.Hour), To: time.Now()}, 10)
 		require.NoError(t, err, "%v", subject)
 		require.Len(t, list, count, "reported failures of %v", subject)
 		if count == 1 {

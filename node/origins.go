@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/alerts/filecheck"
-	"github.com/tallygate/tallygate/analytics/peers"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/rpc"
@@ -131,18 +130,16 @@ func (f fileChecks) copyFromLeader(ctx context.Context) bool {
 	return true
 }
 
-// originReports adds origins that refuse files to the failures found in events.
-type originReports struct {
-	peers.Reports
-	n *clusterLayer
+// reportsWithRefusals returns reports whose failures also include the origins that refuse files.
+func (n *clusterLayer) reportsWithRefusals() *report.Client {
+	return n.analytics.Reports().Override(report.FailuresKind, n.failuresWithRefusals)
 }
 
-// Failures implements [peers.Reports].
-func (r originReports) Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error) {
-	list, err := r.Reports.Failures(ctx, q, limit)
+func (n *clusterLayer) failuresWithRefusals(ctx context.Context, q report.Query, args report.LimitArgs) ([]report.Failure, error) {
+	list, err := n.analytics.Reports().Failures(ctx, q, args.Limit)
 
-	view := r.n.cluster.View()
-	for _, f := range r.n.origins.FileChecks().Refusals {
+	view := n.cluster.View()
+	for _, f := range n.origins.FileChecks().Refusals {
 		p := view.Package(f.PackageID)
 		if p == nil {
 			continue

@@ -34,7 +34,7 @@ const lossShown = time.Hour
 func (n *gatewayLayer) newProblems(nodes *operations.Operations) *problems.Finder {
 	finder := problems.New(problems.Options{
 		View:     n.cluster.View,
-		Reports:  originReports{n.analytics.Reports(), n.clusterLayer},
+		Reports:  n.reportsWithRefusals(),
 		Releases: n.releases.lists,
 		Table: func(ctx context.Context) *table.Table {
 			_ = n.publisher.Wait(ctx, n.cluster.View().Version()) // after a timeout, the last table will do

@@ -139,7 +139,7 @@ func (n *storageLayer) downloadsByVersion(ctx context.Context, p *catalog.Packag
 // events of the last year that haven't expired.
 func (n *storageLayer) downloadedNames(ctx context.Context, p *catalog.Package, versions []string) (names []string, err error) {
 	q := lastDays(p, 365).Where(report.Filter{Dimension: report.ByVersion, Values: versions})
-	rows, _, err := report.TopOfKept(ctx, n.analytics.Reports(), q, report.OfVariable(variables.PackageName), 1000)
+	rows, _, err := report.TopWithinRetention(ctx, n.analytics.Reports(), q, report.OfVariable(variables.PackageName), 1000)
 	for _, row := range rows {
 		if row.Key != "" {
 			names = append(names, row.Key)

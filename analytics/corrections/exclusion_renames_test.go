@@ -15,12 +15,19 @@ import (
 
 // recordedLookups answers from [threeNetworks], whose events are all excluded and labeled by the view's entries.
 type recordedLookups struct {
-	report.Lookups
 	view *catalog.View
 	err  error
 }
 
-func (r recordedLookups) NetworkOwners(context.Context, []uint32) (map[uint32][]string, error) {
+func (r recordedLookups) reports() *report.Client {
+	return report.New(nil).
+		Override(report.NetworkOwnersKind, r.readNetworkOwners).
+		Override(report.NetworksKind, r.readNetworks).
+		Override(report.LatestKind, r.readLatest).
+		Override(report.TotalsKind, r.readTotals)
+}
+
+func (r recordedLookups) readNetworkOwners(context.Context, report.Query, report.NetworkOwnersArgs) (map[uint32][]string, error) {
 	owners := map[uint32][]string{}
 	for asn, owner := range threeNetworks.owners {
 		owners[asn] = []string{owner}
@@ -28,7 +35,7 @@ func (r recordedLookups) NetworkOwners(context.Context, []uint32) (map[uint32][]
 	return owners, r.err
 }
 
-func (r recordedLookups) Networks(_ context.Context, q report.Query, _ int) (list []report.Network, err error) {
+func (r recordedLookups) readNetworks(_ context.Context, q report.Query, _ report.LimitArgs) (list []report.Network, err error) {
 	for asn, owner := range threeNetworks.owners {
 		network := report.Network{ASN: asn, Owner: owner}
 		name := Relabeling{ASN: asn, Owner: owner}.companyWith(entryIn(r.view, &catalog.Network{Number: asn}))
@@ -39,14 +46,14 @@ func (r recordedLookups) Networks(_ context.Context, q report.Query, _ int) (lis
 	return list, r.err
 }
 
-func (r recordedLookups) Latest(ctx context.Context, q report.Query, limit int) ([]report.Latest, error) {
+func (r recordedLookups) readLatest(ctx context.Context, q report.Query, args report.LimitArgs) ([]report.Latest, error) {
 	q.WithExcluded = true
-	networks, err := r.Networks(ctx, q, limit)
+	networks, err := r.readNetworks(ctx, q, report.LimitArgs{Limit: args.Limit})
 	return make([]report.Latest, len(networks)), err
 }
 
-// Totals counts a download of Hooli, whose events have expired.
-func (r recordedLookups) Totals(_ context.Context, q report.Query) (report.Totals, error) {
+// readTotals counts a download of Hooli, whose events have expired.
+func (r recordedLookups) readTotals(_ context.Context, q report.Query, _ report.NoArgs) (report.Totals, error) {
 	if q.Filters[0].Values[0] == "Hooli" {
 		return report.Totals{Downloads: 1}, r.err
 	}
@@ -95,7 +102,7 @@ func TestExclusionsFollowNewNames(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			view := excluding(tt.query)
 			for _, ops := range tt.commands {
-				updates, err := FindNetworkChanges(recordedLookups{view: view}, view, ops).followInExclusions(t.Context())
+				updates, err := FindNetworkChanges(recordedLookups{view: view}.reports(), view, ops).followInExclusions(t.Context())
 				require.NoError(t, err)
 				view = view.With(slices.Concat(ops, updates))
 			}
@@ -109,12 +116,12 @@ func TestExclusionsFollowNewNames(t *testing.T) {
 
 func TestARenameNeedsStatisticsOnlyForExclusionsByCompany(t *testing.T) {
 	down := recordedLookups{err: errors.New("unreachable")}
-	_, err := FindNetworkChanges(down, excluding("company=Orbit"), naming("Nova", orbit1)).followInExclusions(t.Context())
+	_, err := FindNetworkChanges(down.reports(), excluding("company=Orbit"), naming("Nova", orbit1)).followInExclusions(t.Context())
 	require.ErrorIs(t, err, down.err)
 
-	_, err = FindNetworkChanges(down, excluding("client=curl"), naming("Nova", orbit1)).followInExclusions(t.Context())
+	_, err = FindNetworkChanges(down.reports(), excluding("client=curl"), naming("Nova", orbit1)).followInExclusions(t.Context())
 	require.NoError(t, err, "with another exclusion")
 
-	_, err = FindNetworkChanges(recordedLookups{view: catalog.NewStore().View(), err: report.ErrDisabled}, excluding("company=Orbit"), naming("Nova", orbit1)).followInExclusions(t.Context())
+	_, err = FindNetworkChanges(recordedLookups{view: catalog.NewStore().View(), err: report.ErrDisabled}.reports(), excluding("company=Orbit"), naming("Nova", orbit1)).followInExclusions(t.Context())
 	require.NoError(t, err, "without statistics")
 }

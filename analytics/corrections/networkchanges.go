@@ -12,7 +12,7 @@ import (
 // NetworkChanges are what some operations do to the catalog's entries for networks. They are found once for each change of the
 // catalog, so that its effects agree with the operations that follow its renames. They are not safe for concurrent use.
 type NetworkChanges struct {
-	lookups       report.Lookups // may be nil
+	lookups       *report.Client // may be nil
 	before, after *catalog.View
 	entries       []*catalog.Network // the old and the new entry of each changed network, as far as they exist
 
@@ -22,7 +22,7 @@ type NetworkChanges struct {
 }
 
 // FindNetworkChanges returns nil if ops change no network. lookups may be nil.
-func FindNetworkChanges(lookups report.Lookups, before *catalog.View, ops []catalog.Op) *NetworkChanges {
+func FindNetworkChanges(lookups *report.Client, before *catalog.View, ops []catalog.Op) *NetworkChanges {
 	if !slices.ContainsFunc(ops, ChangesNetwork) {
 		return nil
 	}

@@ -167,7 +167,7 @@ func (r *renames) isNewName(ctx context.Context, name string) (isNew bool, err e
 
 // isNewName reports whether no entry of a view, and no owner's statistics, have a company. Only the totals know of expired events,
 // and only the events know of excluded ones.
-func isNewName(ctx context.Context, lookups report.Lookups, view *catalog.View, name string) (bool, error) {
+func isNewName(ctx context.Context, lookups *report.Client, view *catalog.View, name string) (bool, error) {
 	if hasEntry(view, name) {
 		return false, nil
 	}

@@ -17,14 +17,20 @@ import (
 
 // recordedOwners has the name of each autonomous system in the database.
 type recordedOwners struct {
-	report.Lookups
 	owners   map[uint32]string
 	ofOthers []report.Network // only in the events of another owner than acme
 	err      error
 }
 
-// Networks returns all networks, because stored events may have outdated labels.
-func (r recordedOwners) Networks(_ context.Context, q report.Query, _ int) (list []report.Network, err error) {
+func (r recordedOwners) reports() *report.Client {
+	return report.New(nil).
+		Override(report.NetworksKind, r.readNetworks).
+		Override(report.TotalsKind, r.readTotals).
+		Override(report.LatestKind, r.readLatest)
+}
+
+// readNetworks returns all networks, because stored events may have outdated labels.
+func (r recordedOwners) readNetworks(_ context.Context, q report.Query, _ report.LimitArgs) (list []report.Network, err error) {
 	if q.Owner == "" {
 		list = slices.Clone(r.ofOthers)
 	}
@@ -34,16 +40,16 @@ func (r recordedOwners) Networks(_ context.Context, q report.Query, _ int) (list
 	return list, r.err
 }
 
-// Totals counts a download for a company that the database names.
-func (r recordedOwners) Totals(_ context.Context, q report.Query) (report.Totals, error) {
+// readTotals counts a download for a company that the database names.
+func (r recordedOwners) readTotals(_ context.Context, q report.Query, _ report.NoArgs) (report.Totals, error) {
 	if slices.Contains([]string{"Orbit", "Globex", "Hooli"}, q.Filters[0].Values[0]) {
 		return report.Totals{Downloads: 1}, r.err
 	}
 	return report.Totals{}, r.err
 }
 
-// Latest finds an event of Initech, whose events are all excluded.
-func (r recordedOwners) Latest(_ context.Context, q report.Query, _ int) ([]report.Latest, error) {
+// readLatest finds an event of Initech, whose events are all excluded.
+func (r recordedOwners) readLatest(_ context.Context, q report.Query, _ report.LimitArgs) ([]report.Latest, error) {
 	if q.Filters[0].Values[0] == "Initech" {
 		return []report.Latest{{}}, r.err
 	}
@@ -121,7 +127,7 @@ func TestSavedFiltersFollowRenamedCompanies(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			view := savedFor(tt.included[0])
 			for _, ops := range tt.commands {
-				updates, err := FindNetworkChanges(threeNetworks, view, ops).followInSavedFilters(t.Context())
+				updates, err := FindNetworkChanges(threeNetworks.reports(), view, ops).followInSavedFilters(t.Context())
 				require.NoError(t, err)
 				view = view.With(slices.Concat(ops, updates))
 			}
@@ -134,12 +140,12 @@ func TestSavedFiltersFollowRenamedCompanies(t *testing.T) {
 
 func TestARenameNeedsStatisticsOnlyForSavedFilters(t *testing.T) {
 	down := recordedOwners{err: errors.New("unreachable")}
-	_, err := FindNetworkChanges(down, savedFor("Orbit"), naming("Nova", orbit1)).followInSavedFilters(t.Context())
+	_, err := FindNetworkChanges(down.reports(), savedFor("Orbit"), naming("Nova", orbit1)).followInSavedFilters(t.Context())
 	require.ErrorIs(t, err, down.err)
 
-	_, err = FindNetworkChanges(down, catalog.NewStore().View(), naming("Nova", orbit1)).followInSavedFilters(t.Context())
+	_, err = FindNetworkChanges(down.reports(), catalog.NewStore().View(), naming("Nova", orbit1)).followInSavedFilters(t.Context())
 	require.NoError(t, err, "without segments and links")
 
-	_, err = FindNetworkChanges(recordedOwners{err: report.ErrDisabled}, savedFor("Orbit"), naming("Nova", orbit1)).followInSavedFilters(t.Context())
+	_, err = FindNetworkChanges(recordedOwners{err: report.ErrDisabled}.reports(), savedFor("Orbit"), naming("Nova", orbit1)).followInSavedFilters(t.Context())
 	require.NoError(t, err, "without statistics")
 }

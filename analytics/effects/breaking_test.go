@@ -12,14 +12,11 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// lookupFunc answers [report.Lookups.Packages].
-type lookupFunc struct {
-	report.Lookups
-	packages func(ctx context.Context, s report.Selection) ([]string, error)
-}
-
-func (l lookupFunc) Packages(ctx context.Context, s report.Selection) ([]string, error) {
-	return l.packages(ctx, s)
+// lookupFunc returns reports that answer [report.Client.Packages] with a function.
+func lookupFunc(packages func(context.Context, report.Selection) ([]string, error)) *report.Client {
+	return report.New(nil).Override(report.PackagesKind, func(ctx context.Context, _ report.Query, args report.SelectionArgs) ([]string, error) {
+		return packages(ctx, args.Selection)
+	})
 }
 
 func lostAddresses() List {
@@ -35,11 +32,11 @@ func lostAddresses() List {
 func TestOnlyWhatHadRequestsInSevenDaysIsInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		queries := 0
-		c := Change{Lookups: lookupFunc{packages: func(_ context.Context, s report.Selection) ([]string, error) {
+		c := Change{Lookups: lookupFunc(func(_ context.Context, s report.Selection) ([]string, error) {
 			queries++
 			assert.Equal(t, time.Now().AddDate(0, 0, -7), s.From, "start of the period")
 			return map[string][]string{"": {"", "kite"}, "docs": {""}}[s.PixelID], nil
-		}}}
+		})}
 
 		list := lostAddresses()
 		assert.Empty(t, c.markUsed(t.Context(), list), "further effects")
@@ -52,11 +49,11 @@ func TestStatisticsThatHangRefuseNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		isLocked := true
 		check := &DestinationCheck{Unlock: func() func() { isLocked = false; return nil }}
-		c := Change{Destinations: check, Lookups: lookupFunc{packages: func(ctx context.Context, _ report.Selection) ([]string, error) {
+		c := Change{Destinations: check, Lookups: lookupFunc(func(ctx context.Context, _ report.Selection) ([]string, error) {
 			assert.False(t, isLocked, "other changes wait too")
 			<-ctx.Done()
 			return nil, ctx.Err()
-		}}}
+		})}
 
 		list, start := lostAddresses(), time.Now()
 		assert.Len(t, c.markUsed(t.Context(), list).Only(UnknownUse), 1, "effects that say so")

@@ -47,7 +47,7 @@ func (c Change) exclusions(ctx context.Context) List {
 type exclusionFinder struct {
 	found   List
 	caller  access.Identity
-	lookups report.Lookups // may be nil
+	lookups *report.Client // may be nil
 	before  *catalog.View
 	after   func() *catalog.View
 }

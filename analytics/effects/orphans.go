@@ -23,7 +23,7 @@ type OrphanSearch struct {
 // NewOrphanSearch returns a search that queries the statistics on first use. It finds nothing if lookups is nil or the actor isn't
 // an operator: the owner's name may have belonged to someone else in the history that a restore dropped, and the catalog can't
 // know.
-func NewOrphanSearch(ctx context.Context, lookups report.Lookups, actor catalog.Actor) *OrphanSearch {
+func NewOrphanSearch(ctx context.Context, lookups *report.Client, actor catalog.Actor) *OrphanSearch {
 	if lookups == nil || !actor.Operator {
 		return &OrphanSearch{}
 	}

@@ -18,7 +18,7 @@ import (
 func TestQueryOfAStoreThatStaysBehindFailsWithTheCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := &Queries{Behind: func() bool { return true }}
-		_, err := own.serve(t.Context(), reportRequest{Method: "totals"}, io.Discard)
+		_, err := own.serve(t.Context(), reportRequest{report.Request{Name: report.TotalsKind.Name}}, io.Discard)
 
 		received := failureOf(err).resolve()
 		assert.ErrorIs(t, received, report.ErrBehind, "error that another node receives")

@@ -75,7 +75,7 @@ func TestExportsComeFromTheNearestWorkingNode(t *testing.T) {
 
 func TestErrorWithoutAnalyticsNodesIsReadable(t *testing.T) {
 	alone := &Remote{Self: "edge", Peers: newList(Peer{ID: "edge", Alive: true}), Caller: importNodes{}}
-	_, err := alone.Latest(t.Context(), report.Query{}, 1)
+	_, err := alone.Reports().Latest(t.Context(), report.Query{}, 1)
 	require.ErrorIs(t, err, ErrNoAnalytics)
 	assert.NotContains(t, err.Error(), "%!", "the message has a formatting mistake")
 }

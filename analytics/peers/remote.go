@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/fxamacker/cbor/v2"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/analytics/store/lookup"
@@ -16,7 +18,7 @@ import (
 
 // Queries are the services with which a node answers requests from its own store.
 type Queries struct {
-	Reports Reports
+	Reports *report.Client
 	SQL     Statements
 	Exports Exports
 	Lookup  lookup.Store
@@ -48,12 +50,27 @@ type request interface {
 	run(ctx context.Context, own *Queries, w io.Writer) (any, error)
 }
 
-// answer runs a request on this node's store or on another node's, as described at [Remote]. Once output has been written to w,
-// the request isn't retried on another node.
+// answer is [Remote.route] for a request whose result has the type Out.
 func answer[Out any](ctx context.Context, r *Remote, w io.Writer, q request) (Out, error) {
+	value, err := r.route(ctx, w, q, func(decode report.Decoder) (any, error) {
+		var out Out
+		err := decode(&out)
+		return out, err
+	})
+
+	out, _ := value.(Out) // value may be nil
+	return out, err
+}
+
+// resultDecoder returns the result that another node has sent for a request.
+type resultDecoder func(report.Decoder) (any, error)
+
+// route runs a request on this node's store or on another node's, as described at [Remote]. Once output has been written to w,
+// the request isn't retried on another node.
+func (r *Remote) route(ctx context.Context, w io.Writer, q request, result resultDecoder) (any, error) {
 	written := &countingWriter{w: w}
 	if r.Own == nil {
-		return askNearest[Out](ctx, r, written, q)
+		return r.askNearest(ctx, written, q, result)
 	}
 
 	deadline := time.Now().Add(behindTimeout)
@@ -63,7 +80,7 @@ func answer[Out any](ctx context.Context, r *Remote, w io.Writer, q request) (Ou
 	// A complete store elsewhere is better than an incomplete one here.
 	incomplete := r.Own.behind() || r.Lacks != nil && r.Lacks().Any()
 	if incomplete && completeElsewhere() {
-		out, err := askNearest[Out](ctx, r, written, q)
+		out, err := r.askNearest(ctx, written, q, result)
 		if !errors.Is(err, ErrNoAnalytics) {
 			return out, err
 		}
@@ -73,32 +90,36 @@ func answer[Out any](ctx context.Context, r *Remote, w io.Writer, q request) (Ou
 
 	// Any other store is better than one that can't be read.
 	if errors.Is(err, store.ErrUnavailable) && written.n == 0 {
-		out, err := askNearest[Out](ctx, r, written, q)
+		out, err := r.askNearest(ctx, written, q, result)
 		if !errors.Is(err, ErrNoAnalytics) {
 			return out, err
 		}
 	}
-
-	out, _ := value.(Out)
-	return out, err
+	return value, err
 }
 
 // askNearest sends a request to each analytics node in turn, until one answers. It returns [ErrNoAnalytics] if none can answer.
-func askNearest[Out any](ctx context.Context, r *Remote, w *countingWriter, q request) (Out, error) {
+func (r *Remote) askNearest(ctx context.Context, w *countingWriter, q request, result resultDecoder) (any, error) {
 	failures := ErrNoAnalytics
 	for _, p := range Nearest(r.Peers.Nodes(), r.Self) {
-		out, err := ask[Out](ctx, r.Caller, p.ID, q.path(), q, w)
+		encoded, err := ask[cbor.RawMessage](ctx, r.Caller, p.ID, q.path(), q, w)
+		if err == nil {
+			return result(decoderOf(encoded))
+		}
+
 		canRepeat := ctx.Err() == nil && w.n == 0
-		if err == nil || !canRepeat || !tryNext(err) {
-			return out, err
+		if !canRepeat || !tryNext(err) {
+			return nil, err
 		}
 
 		r.Logger.Debug("analytics node is not responding; trying the next one", "peer", p.ID, "err", err)
 		failures = fmt.Errorf("%w; %w", failures, err)
 	}
+	return nil, failures
+}
 
-	var none Out
-	return none, failures
+func decoderOf(encoded cbor.RawMessage) report.Decoder {
+	return func(into any) error { return decoding.Unmarshal(encoded, into) }
 }
 
 // tryNext reports whether a failed request is worth sending to the next node. It is if the node that failed couldn't be reached,
@@ -127,23 +148,10 @@ func (c *countingWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// reportTimeout limits how long a report for another node may take.
-const reportTimeout = time.Minute
-
 // Handlers let other nodes query this node's store.
 func (own *Queries) Handlers() map[string]http.Handler {
 	return map[string]http.Handler{
-		PathReport: handle(func(ctx context.Context, in reportRequest, w io.Writer) (any, error) {
-			ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-			defer cancel()
-
-			zone, err := time.LoadLocation(in.Zone)
-			if err != nil {
-				return nil, fmt.Errorf("%w: %w", report.ErrQuery, err)
-			}
-			in.Query.Zone = zone
-			return own.serve(ctx, in, w)
-		}),
+		PathReport: handle(own.serveReport),
 		PathStatement: handle(func(ctx context.Context, in sqlRequest, w io.Writer) (any, error) {
 			return own.serve(ctx, in, w)
 		}),

@@ -3,11 +3,9 @@ package peers
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -128,135 +126,6 @@ func TestSpoolKeepsMessagesForEveryStoreOfTheCluster(t *testing.T) {
 	}
 	if want := []string{"down", "new", "unseen"}; !slices.Equal(got, want) {
 		t.Errorf("readers %v, want %v", got, want)
-	}
-}
-
-// echoReports returns the arguments of each call as its error.
-type echoReports struct{}
-
-func echo[T any](args ...any) (zero T, _ error) { return zero, fmt.Errorf("%T of %+v", zero, args) }
-
-func (echoReports) Totals(_ context.Context, q report.Query) (report.Totals, error) {
-	return echo[report.Totals](q)
-}
-
-func (echoReports) Series(_ context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
-	return echo[[]report.Point](q, step)
-}
-
-func (echoReports) Top(_ context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error) {
-	return echo[[]report.Row](q, by, limit)
-}
-
-func (echoReports) Changes(_ context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error) {
-	return echo[map[report.Dimension]report.Changes](q, from, to, by, limit)
-}
-
-func (echoReports) Latest(_ context.Context, q report.Query, limit int) ([]report.Latest, error) {
-	return echo[[]report.Latest](q, limit)
-}
-
-func (echoReports) Breakdown(_ context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error) {
-	return echo[[]report.Part](q, by, limit)
-}
-
-func (echoReports) Companies(_ context.Context, q report.Query, list report.CompanyList) (report.Companies, error) {
-	return echo[report.Companies](q, list)
-}
-
-func (echoReports) Pairs(_ context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error) {
-	return echo[[]report.Pair](q, by, limit)
-}
-
-func (echoReports) Coverage(_ context.Context, q report.Query) (report.Coverage, error) {
-	return echo[report.Coverage](q)
-}
-
-func (echoReports) Stack(_ context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error) {
-	return echo[[]report.ValueSeries](q, step, by, limit)
-}
-
-func (echoReports) Days(_ context.Context, q report.Query, before, period report.Span, by []report.Dimension) ([]report.Daily, error) {
-	return echo[[]report.Daily](q, before, period, by)
-}
-
-func (echoReports) Installations(_ context.Context, q report.Query, step report.Bucket) (report.Installations, error) {
-	return echo[report.Installations](q, step)
-}
-
-func (echoReports) Variables(_ context.Context, q report.Query) (report.Variables, error) {
-	return echo[report.Variables](q)
-}
-
-func (echoReports) Values(_ context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error) {
-	return echo[report.Values](q, by, per, limit)
-}
-
-func (echoReports) ValuesOfEach(_ context.Context, q report.Query, by []report.Dimension, per report.Unit, limit int) (map[report.Dimension]report.Values, error) {
-	return echo[map[report.Dimension]report.Values](q, by, per, limit)
-}
-
-func (echoReports) Events(_ context.Context, q report.Query, columns []string, before report.Cursor, limit int) ([]report.Event, error) {
-	return echo[[]report.Event](q, columns, before, limit)
-}
-
-func (echoReports) Failures(_ context.Context, q report.Query, limit int) ([]report.Failure, error) {
-	return echo[[]report.Failure](q, limit)
-}
-
-func (echoReports) Redirects(_ context.Context, q report.Query, limit int) ([]report.Redirect, error) {
-	return echo[[]report.Redirect](q, limit)
-}
-
-func (echoReports) Pulled(_ context.Context, q report.Query, limit int) (map[string][]report.Pulled, error) {
-	return echo[map[string][]report.Pulled](q, limit)
-}
-
-func (echoReports) Backlog(_ context.Context, q report.Query) (report.Backlog, error) {
-	return echo[report.Backlog](q)
-}
-
-func (echoReports) Preview(_ context.Context, s report.Selection) (report.Preview, error) {
-	return echo[report.Preview](s)
-}
-
-func (echoReports) Versions(_ context.Context, q report.Query) ([]string, error) {
-	return []string{q.Owner}, nil
-}
-
-func (echoReports) Networks(_ context.Context, q report.Query, limit int) ([]report.Network, error) {
-	return echo[[]report.Network](q, limit)
-}
-
-func TestReportsKeepTheirArgumentsOnOtherNodes(t *testing.T) {
-	zone, err := time.LoadLocation("Asia/Tokyo")
-	require.NoError(t, err)
-	day := func(n int) time.Time { return time.Date(2026, 1, n, 0, 0, 0, 0, time.UTC) }
-	remote := &Remote{Peers: List{{ID: "a", Analytics: true, Alive: true}}, Caller: importNodes{"a": (&Queries{Reports: echoReports{}}).Handlers()[PathReport]}}
-	for method := range reflect.TypeFor[Reports]().Methods() {
-		values := []any{
-			t.Context(),
-			report.Query{Owner: "acme", From: day(1), To: day(2), Zone: zone},
-			report.Week, report.ByType, report.PerInstallation, 3, day(3), day(4),
-			report.Span{From: day(5), To: day(6)},
-			report.Span{From: day(7), To: day(8)},
-			[]report.Dimension{report.ByCountry},
-			[2]report.Dimension{report.ByType, report.ByPackage},
-			[]string{"type"},
-			[]uint32{64500},
-			report.Cursor{Time: day(9)},
-			report.CompanyList{Earlier: report.Span{From: day(11), To: day(12)}, Scale: 2, Stage: report.Quiet, Search: "a", Sort: "-name", Offset: 4, Limit: 5},
-			report.Selection{Owner: "acme", From: day(10)},
-		}
-		var args []reflect.Value
-		for in := range method.Type.Ins() {
-			i := slices.IndexFunc(values, func(v any) bool { return reflect.TypeOf(v).AssignableTo(in) })
-			args, values = append(args, reflect.ValueOf(values[i])), slices.Delete(values, i, i+1)
-		}
-		call := func(r Reports) string { return fmt.Sprint(reflect.ValueOf(r).MethodByName(method.Name).Call(args)[1]) }
-		if got, want := call(remote), call(echoReports{}); got != want {
-			t.Errorf("%s:\ngot  %s\nwant %s", method.Name, got, want)
-		}
 	}
 }
 

@@ -68,7 +68,7 @@ func (of Counters) Report(view *catalog.View, q report.Query, earlier report.Spa
 
 // StartOfAllTime returns where [trend.AllTime] begins for a query: with the first month of which the gateway or a source knows
 // downloads. That is never before the query's own start, which it also returns with an error.
-func (of Counters) StartOfAllTime(ctx context.Context, reports trend.SeriesReader, view *catalog.View, q report.Query) (time.Time, error) {
+func (of Counters) StartOfAllTime(ctx context.Context, reports *report.Client, view *catalog.View, q report.Query) (time.Time, error) {
 	first, err := trend.FirstMonth(ctx, reports, q)
 	if err != nil {
 		return q.From, err

@@ -85,7 +85,11 @@ func TestEstimatesAreNotCompared(t *testing.T) {
 // firstDownloads is a gateway whose first download is at a time, or that has none.
 type firstDownloads []report.Point
 
-func (f firstDownloads) Series(context.Context, report.Query, report.Bucket) ([]report.Point, error) {
+func (f firstDownloads) reports() *report.Client {
+	return report.New(nil).Override(report.SeriesKind, f.readSeries)
+}
+
+func (f firstDownloads) readSeries(context.Context, report.Query, report.StepArgs) ([]report.Point, error) {
 	return f, nil
 }
 
@@ -103,7 +107,7 @@ func TestAllTimeBeginsWithTheFirstKnownMonth(t *testing.T) {
 		"later downloads":   {firstDownloads{{Time: march.AddDate(0, 2, 0)}}, march},
 		"earlier downloads": {firstDownloads{{Time: march.AddDate(0, -1, 0)}}, march.AddDate(0, -1, 0)},
 	} {
-		start, err := of.StartOfAllTime(t.Context(), tt.gateway, view, report.Query{From: march.AddDate(-10, 0, 0)})
+		start, err := of.StartOfAllTime(t.Context(), tt.gateway.reports(), view, report.Query{From: march.AddDate(-10, 0, 0)})
 		require.NoError(t, err)
 		assert.Equal(t, tt.want, start, name)
 	}

@@ -31,38 +31,44 @@ type Part struct {
 
 // Breakdown returns at most limit values of a dimension with the highest counts of the query's measure, highest first, each with
 // all counts. It returns ErrQuery if the measure counts sources.
-func (r *Reader) Breakdown(ctx context.Context, q Query, by Dimension, limit int) ([]Part, error) {
-	q.names = r.names(ctx)
-	measure, err := q.additive(by)
+func (c *Client) Breakdown(ctx context.Context, q Query, by Dimension, limit int) ([]Part, error) {
+	return c.run(ctx, BreakdownKind, q, ListArgs{By: by, Limit: limit})
+}
+
+// BreakdownKind declares [Client.Breakdown].
+var BreakdownKind = define("breakdown", (*reader).breakdown)
+
+func (r *reader) breakdown(ctx context.Context, q Query, args ListArgs) ([]Part, error) {
+	measure, err := q.additive(args.By)
 	if err != nil {
 		return nil, err
 	}
 
 	list := []Part{}
-	err = r.planned(ctx, q, q.rolledBy(by), func(p *plan) error {
+	err = r.planned(ctx, q, q.rolledBy(args.By), func(p *plan) error {
 		var s Statement
 		s.Add("SELECT coalesce(key, '') AS k, coalesce(arg_max(label, labelled), ''), coalesce(sum(downloads), 0)::BIGINT AS downloads, coalesce(sum(views), 0)::BIGINT AS views, " +
 			"coalesce(sum(events), 0)::BIGINT AS events, count(DISTINCT package_id), min(first), max(last) FROM (")
 		p.parts(&s,
 			func() {
 				s.Add("SELECT key, label, labelled, package_id, downloads, views, events, day AS first, day AS last")
-				p.rolledRows(&s, q.rollupOfPackages(by)) // rollup_owners can't be used: it has no package IDs
+				p.rolledRows(&s, q.rollupOfPackages(args.By)) // rollup_owners can't be used: it has no package IDs
 			},
 			func(q Query) {
 				s.Add("SELECT ")
-				s.listed(q, by)
-				s.Add(" AS key, " + label(by) + ", package_id, " + rollupFigures + ", min(time)::DATE AS first, max(time)::DATE AS last")
-				s.fromListed(p, q, by)
+				s.listed(q, args.By)
+				s.Add(" AS key, " + label(args.By) + ", package_id, " + rollupFigures + ", min(time)::DATE AS first, max(time)::DATE AS last")
+				s.fromListed(p, q, args.By)
 				s.Add(" AND counted GROUP BY key, package_id")
 			})
-		s.Add(") GROUP BY k ORDER BY "+measure.column+" DESC, k LIMIT ?", rowLimit(limit))
+		s.Add(") GROUP BY k ORDER BY "+measure.column+" DESC, k LIMIT ?", rowLimit(args.Limit))
 
 		var counted int64
 		err := p.each(ctx, &s, func(rows *sql.Rows) error {
 			part := Part{Unique: Unknown}
 			err := rows.Scan(&part.Key, &part.Label, &part.Downloads, &part.Views, &part.Events, &part.Packages, &part.First, &part.Last)
 			counted += part.Downloads + part.Views + part.Events
-			list = append(list, part.named(by, q.names))
+			list = append(list, part.named(args.By, q.names))
 			return err
 		})
 		if err != nil {
@@ -76,7 +82,7 @@ func (r *Reader) Breakdown(ctx context.Context, q Query, by Dimension, limit int
 		for i := range list {
 			uniques[list[i].Key] = &list[i].Unique
 		}
-		return p.countUniques(ctx, map[Dimension]map[string]*int64{by: uniques}, counted, "counted")
+		return p.countUniques(ctx, map[Dimension]map[string]*int64{args.By: uniques}, counted, "counted")
 	})
 	return list, err
 }
@@ -106,8 +112,14 @@ type Coverage struct {
 }
 
 // Coverage returns the counts with and without a company. It returns ErrQuery if the measure counts sources.
-func (r *Reader) Coverage(ctx context.Context, q Query) (c Coverage, err error) {
-	q.names = r.names(ctx)
+func (c *Client) Coverage(ctx context.Context, q Query) (Coverage, error) {
+	return c.run(ctx, CoverageKind, q, NoArgs{})
+}
+
+// CoverageKind declares [Client.Coverage].
+var CoverageKind = define("coverage", (*reader).coverage)
+
+func (r *reader) coverage(ctx context.Context, q Query, _ NoArgs) (c Coverage, err error) {
 	if _, err := q.additive(); err != nil {
 		return c, err
 	}
@@ -148,11 +160,24 @@ type ValueSeries struct {
 }
 
 // Stack divides a series by a dimension. It returns at most limit values with the highest counts in the whole period, highest
-// first, each with a count for every bucket of [Reader.Series]. It returns ErrQuery if the measure counts sources, or if the
+// first, each with a count for every bucket of [Client.Series]. It returns ErrQuery if the measure counts sources, or if the
 // period lacks a start or an end.
-func (r *Reader) Stack(ctx context.Context, q Query, step Bucket, by Dimension, limit int) ([]ValueSeries, error) {
-	q.names = r.names(ctx)
-	measure, err := q.additive(by)
+func (c *Client) Stack(ctx context.Context, q Query, step Bucket, by Dimension, limit int) ([]ValueSeries, error) {
+	return c.run(ctx, StackKind, q, StackArgs{Step: step, By: by, Limit: limit})
+}
+
+// StackKind declares [Client.Stack].
+var StackKind = define("stack", (*reader).stack)
+
+// StackArgs are the arguments of [Client.Stack].
+type StackArgs struct {
+	Step  Bucket    `json:"step"`
+	By    Dimension `json:"by"`
+	Limit int       `json:"limit"`
+}
+
+func (r *reader) stack(ctx context.Context, q Query, args StackArgs) ([]ValueSeries, error) {
+	measure, err := q.additive(args.By)
 	if err != nil {
 		return nil, err
 	}
@@ -160,13 +185,13 @@ func (r *Reader) Stack(ctx context.Context, q Query, step Bucket, by Dimension, 
 		return nil, fmt.Errorf("%w: a period without an end", ErrQuery)
 	}
 
-	b, err := newBuckets(q, step)
+	b, err := newBuckets(q, args.Step)
 	if err != nil {
 		return nil, err
 	}
 	indexes := indexesByTime(b.fill(nil))
 
-	kind := q.rolledBy(by)
+	kind := q.rolledBy(args.By)
 	if !b.areUTCDays() {
 		kind = noSummaries
 	}
@@ -180,20 +205,20 @@ func (r *Reader) Stack(ctx context.Context, q Query, step Bucket, by Dimension, 
 				s.Add("SELECT key, ")
 				b.expression(&s, "day::TIMESTAMP")
 				s.Add(" AS bucket, " + measure.column + " AS n")
-				p.rolledRows(&s, q.rollup(by))
+				p.rolledRows(&s, q.rollup(args.By))
 				s.Add(" AND " + measure.column + " > 0")
 			},
 			func(q Query) {
 				s.Add("SELECT ")
-				s.listed(q, by)
+				s.listed(q, args.By)
 				s.Add(" AS key, ")
 				b.expression(&s, "time")
 				s.Add(" AS bucket, " + measure.aggregate + " AS n")
-				s.fromListed(p, q, by)
+				s.fromListed(p, q, args.By)
 				s.Add(" AND " + measure.condition + " GROUP BY key, bucket")
 			})
 		s.Add(") GROUP BY k, bucket), most AS (SELECT k, sum(n) AS total FROM cells GROUP BY k ORDER BY total DESC, k LIMIT ?)"+
-			" SELECT k, bucket, n::BIGINT FROM cells JOIN most USING (k) ORDER BY total DESC, k", rowLimit(limit))
+			" SELECT k, bucket, n::BIGINT FROM cells JOIN most USING (k) ORDER BY total DESC, k", rowLimit(args.Limit))
 
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
 			var key string

@@ -17,7 +17,7 @@ type Change struct {
 
 // Changes compares the values of a dimension between two periods.
 type Changes struct {
-	Rows  []Change `json:"rows"`  // as from [Reader.Top]
+	Rows  []Change `json:"rows"`  // as from [Client.Top]
 	Moved []Change `json:"moved"` // values whose count changed most, largest difference first
 
 	// Total is the count of all values, including those beyond the limit. It is zero for a variable, whose items
@@ -32,12 +32,26 @@ type Changes struct {
 // maxMoved is the number of values in [Changes.Moved].
 const maxMoved = 10
 
-// Changes returns for each dimension the rows of [Reader.Top] without the counts of unique sources, compared with the earlier
+// Changes returns for each dimension the rows of [Client.Top] without the counts of unique sources, compared with the earlier
 // period [from, to). Several dimensions take hardly longer than one. Changes returns ErrQuery if the measure counts sources, or
 // if a dimension is unknown.
-func (r *Reader) Changes(ctx context.Context, q Query, from, to time.Time, by []Dimension, limit int) (map[Dimension]Changes, error) {
-	q.names = r.names(ctx)
-	if _, err := q.additive(by...); err != nil {
+func (c *Client) Changes(ctx context.Context, q Query, from, to time.Time, by []Dimension, limit int) (map[Dimension]Changes, error) {
+	return c.run(ctx, ChangesKind, q, ChangesArgs{From: from, To: to, By: by, Limit: limit})
+}
+
+// ChangesKind declares [Client.Changes].
+var ChangesKind = define("changes", (*reader).changes)
+
+// ChangesArgs are the arguments of [Client.Changes].
+type ChangesArgs struct {
+	From  time.Time   `json:"from"`
+	To    time.Time   `json:"to"`
+	By    []Dimension `json:"lists"`
+	Limit int         `json:"limit"`
+}
+
+func (r *reader) changes(ctx context.Context, q Query, args ChangesArgs) (map[Dimension]Changes, error) {
+	if _, err := q.additive(args.By...); err != nil {
 		return nil, err
 	}
 
@@ -47,7 +61,7 @@ func (r *Reader) Changes(ctx context.Context, q Query, from, to time.Time, by []
 		variable Dimension
 	}
 	passes := map[pass][]Dimension{}
-	for _, d := range by {
+	for _, d := range args.By {
 		in := pass{kind: q.rolledBy(d)}
 		if _, isList := d.list(); isList {
 			in.variable = d
@@ -57,14 +71,14 @@ func (r *Reader) Changes(ctx context.Context, q Query, from, to time.Time, by []
 		}
 	}
 
-	out := make(map[Dimension]Changes, len(by))
+	out := make(map[Dimension]Changes, len(args.By))
 	for in, dimensions := range passes {
 		err := r.planned(ctx, q, in.kind, func(p *plan) error {
-			before, err := p.earlier(ctx, from, to, in.kind)
+			before, err := p.earlier(ctx, args.From, args.To, in.kind)
 			if err != nil {
 				return err
 			}
-			return p.changes(ctx, before, dimensions, limit, false, out)
+			return p.changes(ctx, before, dimensions, args.Limit, false, out)
 		})
 		if err != nil {
 			return nil, err

@@ -190,12 +190,24 @@ func (s Stage) DefaultSort() string {
 
 // Companies returns one page of the companies that were seen in the query's period or in list.Earlier. It sorts all companies
 // before it selects the page. It returns ErrQuery if the measure counts sources, or if the stage or order is unknown.
-func (r *Reader) Companies(ctx context.Context, q Query, list CompanyList) (found Companies, err error) {
-	q.names = r.names(ctx)
+func (c *Client) Companies(ctx context.Context, q Query, list CompanyList) (Companies, error) {
+	return c.run(ctx, CompaniesKind, q, CompaniesArgs{List: list})
+}
+
+// CompaniesKind declares [Client.Companies].
+var CompaniesKind = define("companies", (*reader).companies)
+
+// CompaniesArgs are the arguments of [Client.Companies].
+type CompaniesArgs struct {
+	List CompanyList `json:"companies"`
+}
+
+func (r *reader) companies(ctx context.Context, q Query, args CompaniesArgs) (found Companies, err error) {
 	if _, err := q.additive(); err != nil {
 		return found, err
 	}
 
+	list := args.List
 	list.Stage = cmp.Or(list.Stage, AnyStage)
 	list.Sort = cmp.Or(list.Sort, list.Stage.DefaultSort())
 	if !SortsCompanies(list.Sort) || !slices.Contains(Stages(), list.Stage) {

@@ -17,20 +17,34 @@ type Daily struct {
 	Counts    []int64   `json:"counts"` // for each day of the query, oldest first
 }
 
-// maxDaily limits the result of [Reader.Days]. For each dimension and sender, it selects this many of the largest values, and
+// maxDaily limits the result of [Client.Days]. For each dimension and sender, it selects this many of the largest values, and
 // this many of the values that changed most.
 const maxDaily = 5
 
 // Days returns daily counts by several dimensions in one pass. It selects the largest values, and the values that changed most
 // between the two given spans, which are whole days within the query's period. It returns nothing if daily totals can't answer
-// the query and there are too many events to read, and ErrQuery as [Reader.Stack] does.
-func (r *Reader) Days(ctx context.Context, q Query, before, period Span, by []Dimension) (list []Daily, err error) {
-	q.names = r.names(ctx)
-	measure, err := q.additive(by...)
+// the query and there are too many events to read, and ErrQuery as [Client.Stack] does.
+func (c *Client) Days(ctx context.Context, q Query, before, period Span, by []Dimension) ([]Daily, error) {
+	return c.run(ctx, DaysKind, q, DaysArgs{From: before.From, To: before.To, Period: period, By: by})
+}
+
+// DaysKind declares [Client.Days].
+var DaysKind = define("days", (*reader).days)
+
+// DaysArgs are the arguments of [Client.Days].
+type DaysArgs struct {
+	From   time.Time   `json:"from"` // From and To are the earlier span
+	To     time.Time   `json:"to"`
+	Period Span        `json:"period"`
+	By     []Dimension `json:"lists"`
+}
+
+func (r *reader) days(ctx context.Context, q Query, args DaysArgs) (list []Daily, err error) {
+	measure, err := q.additive(args.By...)
 	if err != nil {
 		return nil, err
 	}
-	if q.From.IsZero() || q.To.IsZero() || len(by) == 0 {
+	if q.From.IsZero() || q.To.IsZero() || len(args.By) == 0 {
 		return nil, fmt.Errorf("%w: a period without an end, or no dimension", ErrQuery)
 	}
 
@@ -42,7 +56,7 @@ func (r *Reader) Days(ctx context.Context, q Query, before, period Span, by []Di
 	length := len(b.fill(nil))
 
 	kind := daySummaries
-	for _, d := range by {
+	for _, d := range args.By {
 		kind = min(kind, q.rolledBy(d))
 	}
 	if !b.areUTCDays() {
@@ -57,13 +71,13 @@ func (r *Reader) Days(ctx context.Context, q Query, before, period Span, by []Di
 
 		var s Statement
 		s.Add("WITH cells AS NOT MATERIALIZED (")
-		p.dailyCells(&s, b, by, measure)
+		p.dailyCells(&s, b, args.By, measure)
 
 		s.Add("), sums AS (SELECT dimension, key, sender")
-		for _, sp := range []Span{before, period} {
+		for _, sp := range []Span{{From: args.From, To: args.To}, args.Period} {
 			s.Add(", sum(if(bucket >= ?::BIGINT AND bucket < ?::BIGINT, n, 0))", b.dayNumber(sp.From), b.dayNumber(sp.To))
 		}
-		s.Add(" FROM cells WHERE bucket >= ?::BIGINT", b.dayNumber(before.From))
+		s.Add(" FROM cells WHERE bucket >= ?::BIGINT", b.dayNumber(args.From))
 		s.Add(" GROUP BY dimension, key, sender), chosen AS (SELECT dimension AS d, key AS k FROM sums AS _(dimension, key, sender, was, n)"+
 			" QUALIFY row_number() OVER (PARTITION BY dimension, sender ORDER BY abs(n - was) DESC, key) <= ?"+
 			" OR row_number() OVER (PARTITION BY dimension, sender ORDER BY was DESC, key) <= ?)", maxDaily, maxDaily)

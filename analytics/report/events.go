@@ -67,29 +67,42 @@ type Cursor struct {
 
 // Events returns at most limit events before a cursor, newest first. It includes events that don't
 // count.
-func (r *Reader) Events(ctx context.Context, q Query, columns []string, before Cursor, limit int) (list []Event, err error) {
-	q.names = r.names(ctx)
-	q.WithExcluded = true
-	limit = rowLimit(limit)
+func (c *Client) Events(ctx context.Context, q Query, columns []string, before Cursor, limit int) ([]Event, error) {
+	return c.run(ctx, EventsKind, q, EventsArgs{Columns: columns, Before: before, Limit: limit})
+}
 
-	expressions := make([]string, len(columns))
-	for i, c := range columns {
+// EventsKind declares [Client.Events].
+var EventsKind = define("events", (*reader).events)
+
+// EventsArgs are the arguments of [Client.Events].
+type EventsArgs struct {
+	Columns []string `json:"columns"`
+	Before  Cursor   `json:"before"`
+	Limit   int      `json:"limit"`
+}
+
+func (r *reader) events(ctx context.Context, q Query, args EventsArgs) (list []Event, err error) {
+	q.WithExcluded = true
+	limit := rowLimit(args.Limit)
+
+	expressions := make([]string, len(args.Columns))
+	for i, c := range args.Columns {
 		expressions[i], err = EventText(c)
 		if err != nil {
 			return nil, err
 		}
 	}
 
-	if !before.Time.IsZero() {
+	if !args.Before.Time.IsZero() {
 		// Include the cursor's own microsecond, because other events may have the same time.
-		end := before.Time.Add(time.Microsecond)
+		end := args.Before.Time.Add(time.Microsecond)
 		if q.To.IsZero() || end.Before(q.To) {
 			q.To = end
 		}
 	}
 
 	err = r.newest(ctx, q, limit, func(p *plan, q Query) (int, error) {
-		list, err = p.events(ctx, q, expressions, before, limit)
+		list, err = p.events(ctx, q, expressions, args.Before, limit)
 		return len(list), err
 	})
 	if err == nil && len(list) == 0 {

@@ -49,9 +49,14 @@ const failureWindow = 10 * time.Minute
 // Failures returns the packages of the query that failed to download in its period and haven't
 // worked since, most failed requests first, and then the files that are missing at their origin,
 // most downloads first.
-func (r *Reader) Failures(ctx context.Context, q Query, limit int) ([]Failure, error) {
-	q.names = r.names(ctx)
+func (c *Client) Failures(ctx context.Context, q Query, limit int) ([]Failure, error) {
+	return c.run(ctx, FailuresKind, q, LimitArgs{Limit: limit})
+}
 
+// FailuresKind declares [Client.Failures].
+var FailuresKind = define("failures", (*reader).failures)
+
+func (r *reader) failures(ctx context.Context, q Query, args LimitArgs) ([]Failure, error) {
 	list := []Failure{}
 	scan := func(rows *sql.Rows) error {
 		var f Failure
@@ -71,7 +76,7 @@ func (r *Reader) Failures(ctx context.Context, q Query, limit int) ([]Failure, e
 		for _, addQuery := range []func(*Statement, *plan, Query){failedPackages, missingFiles} {
 			var s Statement
 			addQuery(&s, p, q)
-			s.Add(" LIMIT ?", rowLimit(limit))
+			s.Add(" LIMIT ?", rowLimit(args.Limit))
 			if err := p.each(ctx, &s, scan); err != nil {
 				return err
 			}
@@ -195,13 +200,19 @@ func textsOf(column []any) (texts []string) {
 
 // Redirects returns the files of the query to which several clients were redirected, most downloads first. It leaves out paths
 // that only one client requested, because they may be personal.
-func (r *Reader) Redirects(ctx context.Context, q Query, limit int) (list []Redirect, err error) {
+func (c *Client) Redirects(ctx context.Context, q Query, limit int) ([]Redirect, error) {
+	return c.run(ctx, RedirectsKind, q, LimitArgs{Limit: limit})
+}
+
+// RedirectsKind declares [Client.Redirects].
+var RedirectsKind = define("redirects", (*reader).redirects)
+
+func (r *reader) redirects(ctx context.Context, q Query, args LimitArgs) (list []Redirect, err error) {
 	downloads := fromOrigin
 	if q.WithTags {
 		downloads = byTag
 	}
 
-	q.names = r.names(ctx)
 	err = r.planned(ctx, q, singleEvents, func(p *plan) error {
 		var s Statement
 		s.Add(`SELECT package_id, path, coalesce(version, ''), selected,
@@ -215,7 +226,7 @@ func (r *Reader) Redirects(ctx context.Context, q Query, limit int) (list []Redi
 		s.Add(` AS selected`)
 		s.from(p, q)
 		s.Add(downloads+` AND path IS NOT NULL GROUP BY package_id, path, selected HAVING min(origin_id) <> max(origin_id))
-			ORDER BY downloads DESC, package_id, path LIMIT ?`, rowLimit(limit))
+			ORDER BY downloads DESC, package_id, path LIMIT ?`, rowLimit(args.Limit))
 
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
 			var f Redirect

@@ -118,7 +118,7 @@ func compareResults(t *testing.T, name string, got, want any, errs ...error) {
 	}
 }
 
-func reader(t testing.TB, events ...*event.Event) *report.Reader {
+func reader(t testing.TB, events ...*event.Event) *report.Client {
 	t.Helper()
 	s := openStore(t, 0)
 	if len(events) > 0 {

@@ -72,13 +72,19 @@ const (
 
 // Installations returns the active installations of the query, for its whole period and for each bucket. It needs a period with a
 // beginning and an end. An empty step means no buckets. Filters apply to the values that each installation reported last.
-func (r *Reader) Installations(ctx context.Context, q Query, step Bucket) (found Installations, err error) {
-	q.names = r.names(ctx)
+func (c *Client) Installations(ctx context.Context, q Query, step Bucket) (Installations, error) {
+	return c.run(ctx, InstallationsKind, q, StepArgs{Step: step})
+}
+
+// InstallationsKind declares [Client.Installations].
+var InstallationsKind = define("installations", (*reader).installations).withPoints(func(i Installations) []Point { return i.Points })
+
+func (r *reader) installations(ctx context.Context, q Query, args StepArgs) (found Installations, err error) {
 	found = Installations{Points: []Point{}, Versions: []InstalledVersion{}}
 
 	var b *buckets
-	if step != "" {
-		b, err = newBuckets(q, step)
+	if args.Step != "" {
+		b, err = newBuckets(q, args.Step)
 		if err != nil {
 			return found, err
 		}

@@ -8,30 +8,17 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
-// Lookups report what a change of the catalog means for stored events. Unlike reports, they include events that are
-// excluded or don't count. [Reader] implements them.
-type Lookups interface {
-	// Orphans returns the packages and pixels that have statistics, but that the catalog doesn't know.
-	Orphans(ctx context.Context) ([]catalog.Orphan, error)
+// The reports in this file tell what a change of the catalog means for stored events.
 
-	// Packages returns the IDs of the packages with selected events, sorted. "" stands for events without a package.
-	Packages(ctx context.Context, s Selection) ([]string, error)
-
-	// NetworkOwners returns the names that autonomous systems have in events, by ASN.
-	NetworkOwners(ctx context.Context, asns []uint32) (map[uint32][]string, error)
-
-	// Networks returns the networks of the matching events. It includes excluded events only with [Query.WithExcluded].
-	Networks(ctx context.Context, q Query, limit int) ([]Network, error)
-
-	// Latest returns the most recent matching events.
-	Latest(ctx context.Context, q Query, limit int) ([]Latest, error)
-
-	// Totals counts the matching events, also on days that have only totals left. It leaves excluded events out.
-	Totals(ctx context.Context, q Query) (Totals, error)
+// Orphans returns the packages and pixels that have statistics, but that the catalog doesn't know.
+func (c *Client) Orphans(ctx context.Context) ([]catalog.Orphan, error) {
+	return c.run(ctx, OrphansKind, Query{}, NoArgs{})
 }
 
-// Orphans implements [Lookups].
-func (r *Reader) Orphans(ctx context.Context) ([]catalog.Orphan, error) {
+// OrphansKind declares [Client.Orphans].
+var OrphansKind = define("orphans", (*reader).orphans)
+
+func (r *reader) orphans(ctx context.Context, _ Query, _ NoArgs) ([]catalog.Orphan, error) {
 	store, ok := r.db.(interface {
 		Orphans(context.Context) ([]catalog.Orphan, error)
 	})
@@ -65,9 +52,17 @@ func (r *Reader) Orphans(ctx context.Context) ([]catalog.Orphan, error) {
 	return orphans, nil
 }
 
-// Packages implements [Lookups].
-func (r *Reader) Packages(ctx context.Context, selected Selection) (ids []string, err error) {
-	condition := selected.Rows(r.names(ctx))
+// Packages returns the IDs of the packages with selected events, sorted. "" stands for events without a package. It includes events that
+// are excluded or don't count.
+func (c *Client) Packages(ctx context.Context, selected Selection) ([]string, error) {
+	return c.run(ctx, PackagesKind, Query{}, SelectionArgs{Selection: selected})
+}
+
+// PackagesKind declares [Client.Packages].
+var PackagesKind = define("packages", (*reader).packages)
+
+func (r *reader) packages(ctx context.Context, q Query, args SelectionArgs) (ids []string, err error) {
+	condition := args.Selection.Rows(q.names)
 	var s Statement
 	s.Add("SELECT DISTINCT coalesce(package_id, '') FROM events_all WHERE "+condition.Text+" ORDER BY 1", condition.Args...)
 
@@ -80,10 +75,22 @@ func (r *Reader) Packages(ctx context.Context, selected Selection) (ids []string
 	return ids, err
 }
 
-// NetworkOwners implements [Lookups].
-func (r *Reader) NetworkOwners(ctx context.Context, asns []uint32) (map[uint32][]string, error) {
+// NetworkOwners returns the names that autonomous systems have in events, by ASN. It includes events that are excluded or don't count.
+func (c *Client) NetworkOwners(ctx context.Context, asns []uint32) (map[uint32][]string, error) {
+	return c.run(ctx, NetworkOwnersKind, Query{}, NetworkOwnersArgs{ASNs: asns})
+}
+
+// NetworkOwnersKind declares [Client.NetworkOwners].
+var NetworkOwnersKind = define("network-owners", (*reader).networkOwners)
+
+// NetworkOwnersArgs are the arguments of [Client.NetworkOwners].
+type NetworkOwnersArgs struct {
+	ASNs []uint32 `json:"asns"`
+}
+
+func (r *reader) networkOwners(ctx context.Context, _ Query, args NetworkOwnersArgs) (map[uint32][]string, error) {
 	var s Statement
-	s.Add("SELECT DISTINCT asn, coalesce(network_owner, '') FROM events_all WHERE asn IN (SELECT unnest(?::UINTEGER[])) ORDER BY ALL", asns)
+	s.Add("SELECT DISTINCT asn, coalesce(network_owner, '') FROM events_all WHERE asn IN (SELECT unnest(?::UINTEGER[])) ORDER BY ALL", args.ASNs)
 
 	owners := map[uint32][]string{}
 	err := r.lookUp(ctx, &s, func(rows *sql.Rows) error {
@@ -96,6 +103,6 @@ func (r *Reader) NetworkOwners(ctx context.Context, asns []uint32) (map[uint32][
 	return owners, err
 }
 
-func (r *Reader) lookUp(ctx context.Context, s *Statement, scan func(*sql.Rows) error) error {
+func (r *reader) lookUp(ctx context.Context, s *Statement, scan func(*sql.Rows) error) error {
 	return r.planned(ctx, Query{}, singleEvents, func(p *plan) error { return p.each(ctx, s, scan) })
 }

@@ -19,9 +19,21 @@ type Pair struct {
 // Pairs returns at most limit combinations of the values of two dimensions, the highest count of the query's measure first. It
 // leaves out unknown values. Only pairs that begin with [ByPackage] have daily totals; others need the events. It returns
 // ErrQuery if the measure counts sources.
-func (r *Reader) Pairs(ctx context.Context, q Query, by [2]Dimension, limit int) (list []Pair, err error) {
-	q.names = r.names(ctx)
-	measure, err := q.additive(by[:]...)
+func (c *Client) Pairs(ctx context.Context, q Query, by [2]Dimension, limit int) ([]Pair, error) {
+	return c.run(ctx, PairsKind, q, PairsArgs{By: by, Limit: limit})
+}
+
+// PairsKind declares [Client.Pairs].
+var PairsKind = define("pairs", (*reader).pairs)
+
+// PairsArgs are the arguments of [Client.Pairs].
+type PairsArgs struct {
+	By    [2]Dimension `json:"pair"`
+	Limit int          `json:"limit"`
+}
+
+func (r *reader) pairs(ctx context.Context, q Query, args PairsArgs) (list []Pair, err error) {
+	measure, err := q.additive(args.By[:]...)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +44,7 @@ func (r *Reader) Pairs(ctx context.Context, q Query, by [2]Dimension, limit int)
 	others := q
 	others.Filters = nil
 	for _, f := range q.Filters {
-		if f.Dimension == ByPackage && by[0] == ByPackage {
+		if f.Dimension == ByPackage && args.By[0] == ByPackage {
 			packages = append(packages, f)
 		} else {
 			others.Filters = append(others.Filters, f)
@@ -40,8 +52,8 @@ func (r *Reader) Pairs(ctx context.Context, q Query, by [2]Dimension, limit int)
 	}
 
 	kind := noSummaries
-	if by[0] == ByPackage {
-		kind = others.rolledBy(by[1])
+	if args.By[0] == ByPackage {
+		kind = others.rolledBy(args.By[1])
 	}
 
 	err = r.planned(ctx, others, kind, func(p *plan) error {
@@ -50,14 +62,14 @@ func (r *Reader) Pairs(ctx context.Context, q Query, by [2]Dimension, limit int)
 		p.parts(&s,
 			func() {
 				s.Add("SELECT package_id AS a, key AS b, day, " + measure.column + " AS n")
-				p.rolledRows(&s, q.rollupOfPackages(by[1]))
+				p.rolledRows(&s, q.rollupOfPackages(args.By[1]))
 				s.Add(" AND " + measure.column + " > 0")
 			},
 			func(q Query) {
 				s.Add("SELECT ")
-				s.ofRow(q, by[0])
+				s.ofRow(q, args.By[0])
 				s.Add(" AS a, ")
-				s.ofRow(q, by[1])
+				s.ofRow(q, args.By[1])
 				s.Add(" AS b, time::DATE AS day, " + measure.aggregate + " AS n")
 				s.from(p, q)
 				s.Add(" AND " + measure.condition + " GROUP BY ALL")
@@ -66,7 +78,7 @@ func (r *Reader) Pairs(ctx context.Context, q Query, by [2]Dimension, limit int)
 		for _, f := range packages {
 			s.filterOn(f, p.spellings, func() { s.Add("a") })
 		}
-		s.Add(" GROUP BY a, b ORDER BY n DESC, a, b LIMIT ?", rowLimit(limit))
+		s.Add(" GROUP BY a, b ORDER BY n DESC, a, b LIMIT ?", rowLimit(args.Limit))
 
 		return p.each(ctx, &s, func(rows *sql.Rows) error {
 			var pair Pair

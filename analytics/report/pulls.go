@@ -18,9 +18,15 @@ type Pulled struct {
 
 // Pulled returns the tags and digests that clients requested from the query's images, by package ID. Each image gets at most
 // limit references, most pulls first. Tags whose events have all expired are taken from the daily totals.
-func (r *Reader) Pulled(ctx context.Context, q Query, limit int) (map[string][]Pulled, error) {
-	q.names = r.names(ctx)
-	limit = rowLimit(limit)
+func (c *Client) Pulled(ctx context.Context, q Query, limit int) (map[string][]Pulled, error) {
+	return c.run(ctx, PulledKind, q, LimitArgs{Limit: limit})
+}
+
+// PulledKind declares [Client.Pulled].
+var PulledKind = define("pulled", (*reader).pulled)
+
+func (r *reader) pulled(ctx context.Context, q Query, args LimitArgs) (map[string][]Pulled, error) {
+	limit := rowLimit(args.Limit)
 
 	out := map[string][]Pulled{}
 	err := r.planned(ctx, q, singleEvents, func(p *plan) error {
@@ -53,8 +59,8 @@ func (r *Reader) Pulled(ctx context.Context, q Query, limit int) (map[string][]P
 }
 
 // addExpiredTags adds to the map any further versions that the daily totals contain, until a package has limit entries.
-func (r *Reader) addExpiredTags(ctx context.Context, q Query, limit int, out map[string][]Pulled) error {
-	packages, err := r.Top(ctx, q, ByPackage, maxRows)
+func (r *reader) addExpiredTags(ctx context.Context, q Query, limit int, out map[string][]Pulled) error {
+	packages, err := r.top(ctx, q, ListArgs{By: ByPackage, Limit: maxRows})
 	if err != nil {
 		return err
 	}
@@ -64,7 +70,7 @@ func (r *Reader) addExpiredTags(ctx context.Context, q Query, limit int, out map
 	q.Filters = slices.DeleteFunc(slices.Clone(q.Filters), func(f Filter) bool { return f.Dimension == ByPackage })
 	for _, p := range packages {
 		q.PackageID = p.Key
-		versions, err := r.Top(ctx, q, ByVersion, limit)
+		versions, err := r.top(ctx, q, ListArgs{By: ByVersion, Limit: limit})
 		if err != nil {
 			return err
 		}

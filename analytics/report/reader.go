@@ -6,12 +6,11 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// ErrDisabled is returned by every method of a [Reader] on a node without a store.
+// ErrDisabled is returned by every report on a node without a store.
 var ErrDisabled = errors.New("analytics is disabled on this node")
 
 // ErrUnreachable is returned if other nodes have to answer a report, and none of them can be
@@ -28,14 +27,11 @@ type Querier interface {
 	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
 }
 
-// Reader returns statistics. It is safe for concurrent use.
-type Reader struct{ db Querier }
-
-// New returns a reader for db. If db is nil, the reader returns [ErrDisabled].
-func New(db Querier) *Reader { return &Reader{db: db} }
+// reader reads reports from a store. It is safe for concurrent use.
+type reader struct{ db Querier }
 
 // names returns the renames and transfers that apply to the store's rows, or nil.
-func (r *Reader) names(ctx context.Context) *Names {
+func (r *reader) names(ctx context.Context) *Names {
 	db, ok := r.db.(interface{ Names(context.Context) *Names })
 	if !ok {
 		return nil
@@ -44,7 +40,7 @@ func (r *Reader) names(ctx context.Context) *Names {
 }
 
 // catalog returns the catalog that the store knows, or nil.
-func (r *Reader) catalog() *catalog.View {
+func (r *reader) catalog() *catalog.View {
 	db, ok := r.db.(interface{ Catalog() *catalog.View })
 	if !ok {
 		return nil
@@ -58,84 +54,9 @@ const maxRows = 10_000
 // rowLimit clamps a requested list length to the range from 0 to maxRows.
 func rowLimit(limit int) int { return min(max(limit, 0), maxRows) }
 
-// latestWindows are the periods in which Latest searches, one after the other, until it has enough events. So it only sorts the
-// whole table if there are very few events. Zero is the whole period of the query.
-var latestWindows = []time.Duration{time.Hour, 24 * time.Hour, 30 * 24 * time.Hour, 0}
-
-// Latest returns at most limit recent events, newest first. It includes events that don't count.
-func (r *Reader) Latest(ctx context.Context, q Query, limit int) (list []Latest, err error) {
-	q.names = r.names(ctx)
-	q.WithExcluded = true
-	limit = rowLimit(limit)
-
-	err = r.newest(ctx, q, limit, func(p *plan, q Query) (int, error) {
-		list, err = p.latest(ctx, q, limit)
-		return len(list), err
-	})
-	if err != nil || len(list) > 0 {
-		return list, err
-	}
-
-	periodIsOver := !q.To.IsZero() && q.To.Before(time.Now())
-	if !periodIsOver {
-		return list, nil // new events may still come
-	}
-	return list, r.noneExpired(ctx, q)
-}
-
 // noneExpired returns [ErrExpired] if the query would have listed events that have expired.
-func (r *Reader) noneExpired(ctx context.Context, q Query) error {
+func (r *reader) noneExpired(ctx context.Context, q Query) error {
 	return r.planned(ctx, q, noSummaries, func(*plan) error { return nil })
-}
-
-// newest runs the callback for longer and longer periods, until the callback finds limit rows or has searched the query's whole
-// period.
-func (r *Reader) newest(ctx context.Context, q Query, limit int, read func(p *plan, q Query) (int, error)) error {
-	from, to := q.From, q.To
-	if to.IsZero() {
-		to = time.Now()
-	}
-
-	return r.planned(ctx, q, singleEvents, func(p *plan) error {
-		for _, window := range latestWindows {
-			q.From = to.Add(-window)
-			isWholePeriod := window == 0 || !q.From.After(from)
-			if isWholePeriod {
-				q.From = from
-			}
-
-			found, err := read(p.withoutRollups(q), q)
-			if err != nil || isWholePeriod || found >= limit {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-func (p *plan) latest(ctx context.Context, q Query, limit int) ([]Latest, error) {
-	var found Statement
-	found.Add("(SELECT *")
-	found.from(p, q)
-	found.Add(" ORDER BY time DESC, id DESC LIMIT ?)", limit)
-
-	var s Statement
-	s.Add(`SELECT coalesce(id::VARCHAR, ''), epoch_us(time), coalesce(type, ''), coalesce(owner, ''), coalesce(package_id, ''),
-		coalesce(package, ''), coalesce(pixel, ''), coalesce(version, ''), coalesce(platform, ''), coalesce(client, ''), coalesce(country, ''),
-		coalesce(domain, ''), coalesce(path, ''), coalesce(status, 0), `+Counted+`, coalesce(bot, false)
-		FROM `+q.names.Today(found.Text, "package", "pixel")+" ORDER BY time DESC, id DESC", found.Args...)
-
-	list := []Latest{}
-	err := p.each(ctx, &s, func(rows *sql.Rows) error {
-		var l Latest
-		var us int64
-		err := rows.Scan(&l.ID, &us, &l.Type, &l.Owner, &l.PackageID, &l.Package, &l.Pixel, &l.Version,
-			&l.Platform, &l.Client, &l.Country, &l.Domain, &l.Path, &l.Status, &l.Counted, &l.Bot)
-		l.Time = time.UnixMicro(us).UTC()
-		list = append(list, l)
-		return err
-	})
-	return list, err
 }
 
 // ErrMemory is returned for a query that needs more memory than the store has. Its text is
@@ -150,7 +71,7 @@ type MemoryLimited interface {
 }
 
 // memoryError returns err, marked as [ErrMemory] if the database ran out of memory.
-func (r *Reader) memoryError(err error) error {
+func (r *reader) memoryError(err error) error {
 	if db, ok := r.db.(MemoryLimited); ok {
 		return db.MemoryError(err)
 	}

@@ -43,16 +43,16 @@ type Query struct {
 	// ignore it.
 	Measure Measure
 
-	// OnlyFailed limits [Reader.Events] to downloads that were refused or have failed.
+	// OnlyFailed limits [Client.Events] to downloads that were refused or have failed.
 	OnlyFailed bool `json:",omitempty"`
 
-	// WithTags makes [Reader.Redirects] list the tags of images instead of files.
+	// WithTags makes [Client.Redirects] list the tags of images instead of files.
 	WithTags bool `json:",omitempty"`
 
-	// WithValuesOf makes [Reader.Redirects] tell downloads apart by the values of these variables, and return the values.
+	// WithValuesOf makes [Client.Redirects] tell downloads apart by the values of these variables, and return the values.
 	WithValuesOf []string `json:",omitempty"`
 
-	// WithTotal makes [Reader.Top] set each row's Total to the count of the whole query, without reading anything twice. It stays
+	// WithTotal makes [Client.Top] set each row's Total to the count of the whole query, without reading anything twice. It stays
 	// zero where [Changes.Total] does, and for [ByVariable].
 	WithTotal bool `json:",omitempty"`
 
@@ -111,7 +111,7 @@ type Filter struct {
 	// and segments from before [catalog.ListsFormat] have it.
 	OnlyFirst bool `json:",omitempty"`
 
-	// Contains selects the values that contain this text, ignoring case. It only works in [Reader.Top] by the same dimension,
+	// Contains selects the values that contain this text, ignoring case. It only works in [Client.Top] by the same dimension,
 	// which then doesn't count unique sources. Values must be empty.
 	Contains string
 }

@@ -259,8 +259,14 @@ const dayOverlaps = "epoch_us(day + 1) > ?::BIGINT AND epoch_us(day) < ?::BIGINT
 
 // Backlog describes the days in the query's period that have no rollups yet, regardless of the query's owner. It also describes
 // the days on which that owner's events are being corrected.
-func (r *Reader) Backlog(ctx context.Context, q Query) (b Backlog, err error) {
-	q.names = r.names(ctx)
+func (c *Client) Backlog(ctx context.Context, q Query) (Backlog, error) {
+	return c.run(ctx, BacklogKind, q, NoArgs{})
+}
+
+// BacklogKind declares [Client.Backlog].
+var BacklogKind = define("backlog", (*reader).backlog)
+
+func (r *reader) backlog(ctx context.Context, q Query, _ NoArgs) (b Backlog, err error) {
 	period := q.span()
 
 	var unrolled Statement

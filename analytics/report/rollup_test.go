@@ -219,9 +219,9 @@ func compareReports(t *testing.T, s *store.Store, dice *rand.Rand, when string) 
 	// What each page asks first. It is also what depends most on names and months.
 	for _, q := range []report.Query{{Owner: "acme"}, {Owner: "apex"}, {Owner: "other"}, {Owner: "acme", PackageID: "p1"}} {
 		q.From, q.To, q.Measure = november(1), november(31), report.UniqueSources
-		for _, get := range []func(*report.Reader) (any, error){
-			func(r *report.Reader) (any, error) { return r.Totals(t.Context(), q) },
-			func(r *report.Reader) (any, error) { return r.Series(t.Context(), q, report.Day) },
+		for _, get := range []func(*report.Client) (any, error){
+			func(r *report.Client) (any, error) { return r.Totals(t.Context(), q) },
+			func(r *report.Client) (any, error) { return r.Series(t.Context(), q, report.Day) },
 		} {
 			got, err := get(rolled)
 			want, err2 := get(exact)
@@ -259,19 +259,19 @@ func compareReports(t *testing.T, s *store.Store, dice *rand.Rand, when string) 
 
 		// One report for each query is enough, because all reports split periods into days in the
 		// same way.
-		reports := []func(*report.Reader) (any, error){
-			func(r *report.Reader) (any, error) { return r.Totals(t.Context(), q) },
-			func(r *report.Reader) (any, error) { return r.Top(t.Context(), q, by, 3) },
+		reports := []func(*report.Client) (any, error){
+			func(r *report.Client) (any, error) { return r.Totals(t.Context(), q) },
+			func(r *report.Client) (any, error) { return r.Top(t.Context(), q, by, 3) },
 		}
 		if !q.To.IsZero() { // without an end, it would depend on the current time
-			reports = append(reports, func(r *report.Reader) (any, error) { return r.Series(t.Context(), q, step) })
+			reports = append(reports, func(r *report.Client) (any, error) { return r.Series(t.Context(), q, step) })
 		}
 		if !q.Measure.CountsSources() {
 			reports = append(reports,
-				func(r *report.Reader) (any, error) { return r.Breakdown(t.Context(), q, by, 3) },
-				func(r *report.Reader) (any, error) { return r.Coverage(t.Context(), q) })
+				func(r *report.Client) (any, error) { return r.Breakdown(t.Context(), q, by, 3) },
+				func(r *report.Client) (any, error) { return r.Coverage(t.Context(), q) })
 			if !q.From.IsZero() && !q.To.IsZero() {
-				reports = append(reports, func(r *report.Reader) (any, error) { return r.Stack(t.Context(), q, step, by, 3) }, func(r *report.Reader) (any, error) {
+				reports = append(reports, func(r *report.Client) (any, error) { return r.Stack(t.Context(), q, step, by, 3) }, func(r *report.Client) (any, error) {
 					middle := report.DaysAfter(q.From, 2)
 					return r.Days(t.Context(), q, report.Span{From: q.From, To: middle}, report.Span{From: middle, To: q.To}, []report.Dimension{by})
 				})

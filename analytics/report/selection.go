@@ -244,15 +244,23 @@ func (p Preview) Total() (sum PreviewDay) {
 }
 
 // Preview returns the stored events that an exclusion of the selection would cover.
-func (r *Reader) Preview(ctx context.Context, s Selection) (preview Preview, err error) {
+func (c *Client) Preview(ctx context.Context, s Selection) (Preview, error) {
+	return c.run(ctx, PreviewKind, Query{}, SelectionArgs{Selection: s})
+}
+
+// PreviewKind declares [Client.Preview].
+var PreviewKind = define("preview", (*reader).preview)
+
+func (r *reader) preview(ctx context.Context, q Query, args SelectionArgs) (preview Preview, err error) {
+	s := args.Selection
 	counting := func(condition string) string { return "count(if(" + condition + " AND NOT bot, 1, NULL)), " }
-	rows := s.Rows(r.names(ctx))
+	rows := s.Rows(q.names)
 
 	var days Statement
 	days.Add("SELECT time::DATE AS day, " + counting(isDownload) + counting(isView) + counting(isCollected) + counting(isCheck))
 	days.Add("count(*), min(time), max(time) FROM events_all WHERE "+included+" AND "+rows.Text+" GROUP BY day ORDER BY day", rows.Args...)
 
-	q := Query{From: s.From, To: s.To, Filters: s.Filters}
+	q = Query{From: s.From, To: s.To, Filters: s.Filters}
 	period := q.span()
 	var expired Statement
 	expired.Add("SELECT max(day) + 1 FROM rolled_days WHERE expired AND "+dayOverlaps+" HAVING count(*) > 0", period.from, period.to)

@@ -12,8 +12,14 @@ import (
 
 // Series returns the count of each bucket in the query's zone, oldest first, including those with
 // zero. Without From, it begins with the oldest event. Without To, it ends now. It returns [ErrQuery] for [SourceDays].
-func (r *Reader) Series(ctx context.Context, q Query, step Bucket) ([]Point, error) {
-	q.names = r.names(ctx)
+func (c *Client) Series(ctx context.Context, q Query, step Bucket) ([]Point, error) {
+	return c.run(ctx, SeriesKind, q, StepArgs{Step: step})
+}
+
+// SeriesKind declares [Client.Series].
+var SeriesKind = define("series", (*reader).series).withPoints(func(points []Point) []Point { return points })
+
+func (r *reader) series(ctx context.Context, q Query, args StepArgs) ([]Point, error) {
 	measure, ok := measures[q.Measure]
 	if !ok {
 		return nil, fmt.Errorf("%w: measure %q", ErrQuery, q.Measure)
@@ -33,7 +39,7 @@ func (r *Reader) Series(ctx context.Context, q Query, step Bucket) ([]Point, err
 		q.From = oldest
 	}
 
-	b, err := newBuckets(q, step)
+	b, err := newBuckets(q, args.Step)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +100,7 @@ func (b *buckets) scanInto(counts map[time.Time]int64) func(*sql.Rows) error {
 }
 
 // oldest returns the time of the first row of the query that counts, or zero if there is none.
-func (r *Reader) oldest(ctx context.Context, q Query) (oldest time.Time, err error) {
+func (r *reader) oldest(ctx context.Context, q Query) (oldest time.Time, err error) {
 	measure := measures[q.Measure]
 
 	table, column, precision := q.hourRollup(), "hour", time.Hour
@@ -150,7 +156,7 @@ func (r *Reader) oldest(ctx context.Context, q Query) (oldest time.Time, err err
 
 // uniqueSeries counts unique sources per bucket: from stored uniques if the buckets consist of
 // days of UTC, and otherwise from rows.
-func (r *Reader) uniqueSeries(ctx context.Context, q Query, b *buckets) (points []Point, err error) {
+func (r *reader) uniqueSeries(ctx context.Context, q Query, b *buckets) (points []Point, err error) {
 	kind := noSummaries
 	if q.hasStoredUniques() && b.areUTCDays() {
 		kind = daySummaries

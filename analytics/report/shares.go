@@ -15,28 +15,23 @@ const AllFilters Dimension = "all"
 // ErrShare is returned if shares are requested, but the query has no filter to compute them from. See [Query.HasShare].
 var ErrShare = errors.New("needs a filter on a dimension other than the list's, such as variable:status=failed with by=version")
 
-// TopReader has the method [Reader.Top].
-type TopReader interface {
-	Top(ctx context.Context, q Query, by Dimension, limit int) ([]Row, error)
-}
-
-// TopWithShares is [Reader.Top], but each row also has a share: the fraction of the value's events that pass the filters on the
+// TopWithShares is [Client.Top], but each row also has a share: the fraction of the value's events that pass the filters on the
 // dimension "of". For example, "variable:status=failed" by version gives each version's failure rate. Filters on other dimensions
 // apply to both counts. If "of" is empty, the rows have no shares.
 //
 // Values are chosen by their number of passing events, so that a value with one event doesn't displace important ones. Values
 // without passing events fill the remaining places. The list is sorted by share, highest first.
-func TopWithShares(ctx context.Context, r TopReader, q Query, by, of Dimension, limit int) ([]Row, error) {
+func TopWithShares(ctx context.Context, c *Client, q Query, by, of Dimension, limit int) ([]Row, error) {
 	if of != "" && !q.HasShare(by, of) {
 		return nil, ErrShare
 	}
 
-	rows, err := r.Top(ctx, q, by, limit)
+	rows, err := c.Top(ctx, q, by, limit)
 	if err != nil || of == "" {
 		return rows, err
 	}
 
-	list := func(q Query) ([]Row, error) { return r.Top(ctx, q, by, maxRows) }
+	list := func(q Query) ([]Row, error) { return c.Top(ctx, q, by, maxRows) }
 	totals, err := totalsOf(list, q.withoutShare(by, of), by, rows, len(rows) < limit)
 	if err != nil {
 		return nil, err
@@ -44,24 +39,19 @@ func TopWithShares(ctx context.Context, r TopReader, q Query, by, of Dimension, 
 	return addShares(rows, totals, limit), nil
 }
 
-// ValueReader has the method [Reader.Values].
-type ValueReader interface {
-	Values(ctx context.Context, q Query, by Dimension, per Unit, limit int) (Values, error)
-}
-
-// ValuesWithShares is like [Reader.Values], but adds shares to the rows as [TopWithShares] does. If the parameter "of" is empty,
+// ValuesWithShares is like [Client.Values], but adds shares to the rows as [TopWithShares] does. If the parameter "of" is empty,
 // the rows have no shares.
-func ValuesWithShares(ctx context.Context, r ValueReader, q Query, by Dimension, per Unit, of Dimension, limit int) (Values, error) {
+func ValuesWithShares(ctx context.Context, c *Client, q Query, by Dimension, per Unit, of Dimension, limit int) (Values, error) {
 	if of != "" && !q.HasShare(by, of) {
 		return Values{}, ErrShare
 	}
 
-	found, err := r.Values(ctx, q, by, per, limit)
+	found, err := c.Values(ctx, q, by, per, limit)
 	if err != nil || of == "" {
 		return found, err
 	}
 
-	totals, err := totalsOf(valueLister(ctx, r, by, per), q.withoutShare(by, of), by, found.Results, len(found.Results) < limit)
+	totals, err := totalsOf(valueLister(ctx, c, by, per), q.withoutShare(by, of), by, found.Results, len(found.Results) < limit)
 	if err != nil {
 		return Values{}, err
 	}
@@ -70,16 +60,10 @@ func ValuesWithShares(ctx context.Context, r ValueReader, q Query, by Dimension,
 	return found, nil
 }
 
-// EachValueReader has the methods [Reader.Values] and [Reader.ValuesOfEach].
-type EachValueReader interface {
-	ValueReader
-	ValuesOfEach(ctx context.Context, q Query, by []Dimension, per Unit, limit int) (map[Dimension]Values, error)
-}
-
 // ValuesOfEachWithShares is [ValuesWithShares] for several dimensions. A dimension for which [Query.HasShare] is false gets a list
 // without shares.
-func ValuesOfEachWithShares(ctx context.Context, r EachValueReader, q Query, by []Dimension, per Unit, of Dimension, limit int) (map[Dimension]Values, error) {
-	found, err := r.ValuesOfEach(ctx, q, by, per, limit)
+func ValuesOfEachWithShares(ctx context.Context, c *Client, q Query, by []Dimension, per Unit, of Dimension, limit int) (map[Dimension]Values, error) {
+	found, err := c.ValuesOfEach(ctx, q, by, per, limit)
 	if err != nil || of == "" {
 		return found, err
 	}
@@ -92,14 +76,14 @@ func ValuesOfEachWithShares(ctx context.Context, r EachValueReader, q Query, by 
 		keepsOwnFilter := len(q.withoutShare(d, of).Filters) > len(common.Filters)
 		return keepsOwnFilter || found[d].Distinct >= maxRows
 	})
-	wholes, err := r.ValuesOfEach(ctx, common, together, per, maxRows)
+	wholes, err := c.ValuesOfEach(ctx, common, together, per, maxRows)
 	if err != nil {
 		return nil, err
 	}
 
 	for _, d := range withShares {
 		values := found[d]
-		list := valueLister(ctx, r, d, per)
+		list := valueLister(ctx, c, d, per)
 
 		var totals []Row
 		if whole, ok := wholes[d]; ok {
@@ -120,9 +104,9 @@ func ValuesOfEachWithShares(ctx context.Context, r EachValueReader, q Query, by 
 // lister returns at most maxRows values of a dimension with the highest counts.
 type lister func(q Query) ([]Row, error)
 
-func valueLister(ctx context.Context, r ValueReader, by Dimension, per Unit) lister {
+func valueLister(ctx context.Context, c *Client, by Dimension, per Unit) lister {
 	return func(q Query) ([]Row, error) {
-		found, err := r.Values(ctx, q, by, per, maxRows)
+		found, err := c.Values(ctx, q, by, per, maxRows)
 		return found.Results, err
 	}
 }

@@ -22,36 +22,42 @@ const (
 
 // Top returns at most limit values of a dimension with the highest counts, highest first. The value
 // "" means unknown.
-func (r *Reader) Top(ctx context.Context, q Query, by Dimension, limit int) ([]Row, error) {
-	q.names = r.names(ctx)
+func (c *Client) Top(ctx context.Context, q Query, by Dimension, limit int) ([]Row, error) {
+	return c.run(ctx, TopKind, q, ListArgs{By: by, Limit: limit})
+}
+
+// TopKind declares [Client.Top].
+var TopKind = define("top", (*reader).top)
+
+func (r *reader) top(ctx context.Context, q Query, args ListArgs) ([]Row, error) {
 	measure, ok := measures[q.Measure]
 	if !ok {
 		return nil, fmt.Errorf("%w: measure %q", ErrQuery, q.Measure)
 	}
-	if err := check(nil, by); err != nil && by != ByVariable {
+	if err := check(nil, args.By); err != nil && args.By != ByVariable {
 		return nil, err
 	}
-	limit = rowLimit(limit)
+	args.Limit = rowLimit(args.Limit)
 
-	kind := q.rolledBy(by)
+	kind := q.rolledBy(args.By)
 	if !measure.addsUp() {
 		kind = noSummaries
 	}
 
 	list := []Row{}
 	err := r.planned(ctx, q, kind, func(p *plan) error {
-		if by == ByVariable {
-			return p.variables(ctx, limit, &list)
+		if args.By == ByVariable {
+			return p.variables(ctx, args.Limit, &list)
 		}
 		if !measure.addsUp() {
-			return p.topSources(ctx, by, limit, &list)
+			return p.topSources(ctx, args.By, args.Limit, &list)
 		}
 
 		lists := map[Dimension]Changes{}
-		err := p.changes(ctx, nil, []Dimension{by}, limit, true, lists)
-		for _, c := range lists[by].Rows {
+		err := p.changes(ctx, nil, []Dimension{args.By}, args.Limit, true, lists)
+		for _, c := range lists[args.By].Rows {
 			if q.WithTotal {
-				c.Total = lists[by].Total
+				c.Total = lists[args.By].Total
 			}
 			list = append(list, c.Row)
 		}
@@ -218,7 +224,7 @@ func (p *plan) rowsOfAllOwners(ctx context.Context) (n int64, err error) {
 // in filters, which apply to the value of one variable, "variable:NAME".
 const ByVariable Dimension = "variable"
 
-// variables is [Reader.Top] by [ByVariable].
+// variables is [Client.Top] by [ByVariable].
 func (p *plan) variables(ctx context.Context, limit int, list *[]Row) error {
 	measure := measures[p.query.Measure]
 

@@ -9,9 +9,14 @@ import (
 )
 
 // Totals returns the counts of a query.
-func (r *Reader) Totals(ctx context.Context, q Query) (Totals, error) {
-	q.names = r.names(ctx)
+func (c *Client) Totals(ctx context.Context, q Query) (Totals, error) {
+	return c.run(ctx, TotalsKind, q, NoArgs{})
+}
 
+// TotalsKind declares [Client.Totals].
+var TotalsKind = define("totals", (*reader).totals)
+
+func (r *reader) totals(ctx context.Context, q Query, _ NoArgs) (Totals, error) {
 	var t Totals
 	err := r.planned(ctx, q, q.summed(), func(p *plan) error {
 		switch {

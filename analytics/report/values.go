@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Unit is what [Reader.Values] counts.
+// Unit is what [Client.Values] counts.
 type Unit string
 
 // The units.
@@ -27,7 +27,7 @@ const (
 
 func (u Unit) countsLastValues() bool { return u == PerInstallation || u == PerSource }
 
-// Values describes what programs have sent for a variable, in the events that [Reader.withVariables] selects.
+// Values describes what programs have sent for a variable, in the events that [Client.withVariables] selects.
 type Values struct {
 	Count    int64    `json:"count" doc:"Events, installations or sources with a value"`
 	Missing  int64    `json:"missing" doc:"Those without one, or with an empty list"`
@@ -62,9 +62,23 @@ type Range struct {
 
 // Values returns at most limit of the most frequent values of a variable or another dimension, and statistics about the values
 // that are numbers. All figures are exact. It ignores the query's measure.
-func (r *Reader) Values(ctx context.Context, q Query, by Dimension, per Unit, limit int) (Values, error) {
-	found, err := r.ValuesOfEach(ctx, q, []Dimension{by}, per, limit)
-	return found[by], err
+func (c *Client) Values(ctx context.Context, q Query, by Dimension, per Unit, limit int) (Values, error) {
+	return c.run(ctx, ValuesKind, q, ValuesArgs{By: by, Per: per, Limit: limit})
+}
+
+// ValuesKind declares [Client.Values].
+var ValuesKind = define("values", (*reader).values)
+
+// ValuesArgs are the arguments of [Client.Values].
+type ValuesArgs struct {
+	By    Dimension `json:"by"`
+	Per   Unit      `json:"per"`
+	Limit int       `json:"limit"`
+}
+
+func (r *reader) values(ctx context.Context, q Query, args ValuesArgs) (Values, error) {
+	found, err := r.valuesOfEach(ctx, q, ValuesOfEachArgs{By: []Dimension{args.By}, Per: args.Per, Limit: args.Limit})
+	return found[args.By], err
 }
 
 // describe derives the figures of a dimension from the counts of its values. s is from [plan.countValues].

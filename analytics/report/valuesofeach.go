@@ -11,17 +11,30 @@ import (
 	"time"
 )
 
-// ValuesOfEach is [Reader.Values] for several dimensions, and reads the events once. It may need as much memory as the separate
+// ValuesOfEach is [Client.Values] for several dimensions, and reads the events once. It may need as much memory as the separate
 // calls would need in total.
-func (r *Reader) ValuesOfEach(ctx context.Context, q Query, by []Dimension, per Unit, limit int) (map[Dimension]Values, error) {
-	by = slices.Compact(slices.Sorted(slices.Values(by)))
+func (c *Client) ValuesOfEach(ctx context.Context, q Query, by []Dimension, per Unit, limit int) (map[Dimension]Values, error) {
+	return c.run(ctx, ValuesOfEachKind, q, ValuesOfEachArgs{By: by, Per: per, Limit: limit})
+}
+
+// ValuesOfEachKind declares [Client.ValuesOfEach].
+var ValuesOfEachKind = define("values-of-each", (*reader).valuesOfEach)
+
+// ValuesOfEachArgs are the arguments of [Client.ValuesOfEach].
+type ValuesOfEachArgs struct {
+	By    []Dimension `json:"lists"`
+	Per   Unit        `json:"per"`
+	Limit int         `json:"limit"`
+}
+
+func (r *reader) valuesOfEach(ctx context.Context, q Query, args ValuesOfEachArgs) (map[Dimension]Values, error) {
+	by := slices.Compact(slices.Sorted(slices.Values(args.By)))
 	if err := check(nil, by...); err != nil {
 		return nil, err
 	}
 
-	q.names = r.names(ctx)
 	who := r.withVariables(q)
-	switch per {
+	switch args.Per {
 	case PerInstallation:
 		q, who = q.inUTCDays(time.Now()), isInstallation
 	case PerSource:
@@ -31,7 +44,7 @@ func (r *Reader) ValuesOfEach(ctx context.Context, q Query, by []Dimension, per 
 	found := make(map[Dimension]Values, len(by))
 	err := r.planned(ctx, q, noSummaries, func(p *plan) (err error) {
 		var end PeriodEnd
-		if per.countsLastValues() {
+		if args.Per.countsLastValues() {
 			end, err = p.periodEnd(ctx, q, who)
 			if err != nil {
 				return err
@@ -39,13 +52,13 @@ func (r *Reader) ValuesOfEach(ctx context.Context, q Query, by []Dimension, per 
 			p.query.From, p.query.To = cmp.Or(end.From, q.From), cmp.Or(end.To, q.To)
 		}
 
-		counts, err := p.countValues(ctx, by, per, who)
+		counts, err := p.countValues(ctx, by, args.Per, who)
 		if err != nil {
 			return err
 		}
 
 		for i, d := range by {
-			values, err := p.describe(ctx, counts[i], d, limit)
+			values, err := p.describe(ctx, counts[i], d, args.Limit)
 			if err != nil {
 				return err
 			}

@@ -75,10 +75,8 @@ func TestValuesOfEachReadFilesAndCheckDimensions(t *testing.T) {
 	}
 }
 
-// onlyTogether refuses to read a single variable.
-type onlyTogether struct{ *report.Reader }
-
-func (onlyTogether) Values(context.Context, report.Query, report.Dimension, report.Unit, int) (report.Values, error) {
+// refuseAlone refuses to read a single variable.
+func refuseAlone(context.Context, report.Query, report.ValuesArgs) (report.Values, error) {
 	return report.Values{}, errors.New("read a variable alone")
 }
 
@@ -94,6 +92,6 @@ func TestSharesOfInstallationsCountTheirLastValues(t *testing.T) {
 	compareResults(t, "installations with bash", one.Results[0].Total, int64(2), err)
 
 	by := []report.Dimension{"variable:shell", "variable:editor"}
-	each, err := report.ValuesOfEachWithShares(t.Context(), onlyTogether{r}, q, by, report.PerInstallation, report.ByVersion, 1)
+	each, err := report.ValuesOfEachWithShares(t.Context(), r.Override(report.ValuesKind, refuseAlone), q, by, report.PerInstallation, report.ByVersion, 1)
 	compareResults(t, "together", each["variable:shell"], one, err)
 }

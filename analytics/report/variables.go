@@ -12,7 +12,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/sqltext"
 )
 
-// Variables are the variables of a period's newest events, among those that [Reader.withVariables] selects.
+// Variables are the variables of a period's newest events, among those that [Client.withVariables] selects.
 type Variables struct {
 	Results  []SentVariable `json:"results" nullable:"false" doc:"The most frequent first, at most 128"`
 	Examined int64          `json:"examined" doc:"Events, update checks or downloads that were examined: the newest 20,000 of the period"`
@@ -37,7 +37,7 @@ const (
 
 // withVariables returns the condition for the events whose variables reports describe: collected events and update checks. For a
 // file package without update checks that the query names, they are its downloads.
-func (r *Reader) withVariables(q Query) string {
+func (r *reader) withVariables(q Query) string {
 	named := []string{q.PackageID}
 	for _, f := range q.OfPackages().Filters {
 		if !f.Exclude {
@@ -63,7 +63,7 @@ func (r *Reader) withVariables(q Query) string {
 // UpdateChecks names what the variables of a file package with update checks are counted in. It isn't a [Measure].
 const UpdateChecks = "update_checks"
 
-// VariablesCountedIn returns what [Reader.Values] counts for a package: "events", "downloads" or [UpdateChecks]. It returns "" for
+// VariablesCountedIn returns what [Client.Values] counts for a package: "events", "downloads" or [UpdateChecks]. It returns "" for
 // nil, and for types whose page has no variables.
 func VariablesCountedIn(p *catalog.Package) string {
 	switch {
@@ -80,8 +80,14 @@ func VariablesCountedIn(p *catalog.Package) string {
 }
 
 // Variables returns the names of the variables that programs send, and which of them seem to identify someone.
-func (r *Reader) Variables(ctx context.Context, q Query) (Variables, error) {
-	q.names = r.names(ctx)
+func (c *Client) Variables(ctx context.Context, q Query) (Variables, error) {
+	return c.run(ctx, VariablesKind, q, NoArgs{})
+}
+
+// VariablesKind declares [Client.Variables].
+var VariablesKind = define("variables", (*reader).variables)
+
+func (r *reader) variables(ctx context.Context, q Query, _ NoArgs) (Variables, error) {
 	found, condition := Variables{Results: []SentVariable{}}, r.withVariables(q)
 
 	// Read one extra event to detect whether there are more. This first pass reads only the events' times, which is much quicker

@@ -10,13 +10,20 @@ import (
 // Versions returns the versions that were ever recorded for the query's owner or package, including by requests that don't count.
 // It combines the 10,000 most frequent versions of all requests with the top 10,000 of each measure. It also includes the
 // resolved versions if the query filters by them.
-func (r *Reader) Versions(ctx context.Context, q Query) ([]string, error) {
+func (c *Client) Versions(ctx context.Context, q Query) ([]string, error) {
+	return c.run(ctx, VersionsKind, q, NoArgs{})
+}
+
+// VersionsKind declares [Client.Versions].
+var VersionsKind = define("versions", (*reader).versions)
+
+func (r *reader) versions(ctx context.Context, q Query, _ NoArgs) ([]string, error) {
 	resolves := q.FiltersBy(ByResolvedVersion)
 	q = q.OfSubject()
 	found := map[string]bool{}
 
 	addTop := func(by Dimension) error {
-		rows, err := r.Top(ctx, q, by, maxRows)
+		rows, err := r.top(ctx, q, ListArgs{By: by, Limit: maxRows})
 		for _, row := range rows {
 			found[row.Key] = true
 		}
@@ -36,7 +43,7 @@ func (r *Reader) Versions(ctx context.Context, q Query) ([]string, error) {
 		}
 	}
 
-	q.names, q.Bots, q.WithExcluded = r.names(ctx), true, true
+	q.Bots, q.WithExcluded = true, true
 	err := r.planned(ctx, q, singleEvents, func(p *plan) error {
 		var s Statement
 		s.Add("SELECT version")

@@ -25,20 +25,15 @@ func (q Query) SameDatesInUTC(now time.Time) (inUTC Query, ok bool) {
 	return q.During(UTCDays(local, now)), true
 }
 
-// Backlogs is the part of a [Reader] that [NeedsUTC] uses.
-type Backlogs interface {
-	Backlog(ctx context.Context, q Query) (Backlog, error)
-}
-
 // NeedsUTC returns [Query.SameDatesInUTC] if the query's period has expired days. ok is false if it has none, or if the store
 // doesn't answer, in which case the reports themselves show the error.
-func NeedsUTC(ctx context.Context, r Backlogs, q Query, now time.Time) (inUTC Query, ok bool) {
+func NeedsUTC(ctx context.Context, c *Client, q Query, now time.Time) (inUTC Query, ok bool) {
 	inUTC, ok = q.SameDatesInUTC(now)
 	if !ok {
 		return q, false
 	}
 
-	backlog, err := r.Backlog(ctx, q.OfSubject().During(q.Period()))
+	backlog, err := c.Backlog(ctx, q.OfSubject().During(q.Period()))
 	if err != nil || backlog.KeptFrom.IsZero() {
 		return q, false
 	}

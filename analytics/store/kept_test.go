@@ -20,7 +20,7 @@ func TestListOfAVariableCoversTheKeptDays(t *testing.T) {
 	kept.Time, kept.Variables = time.Now().UTC(), []event.Variable{{Name: "ci", Value: "true"}}
 	mustWrite(t, s, message(3, kept))
 
-	rows, from, err := report.TopOfKept(t.Context(), report.New(s), report.Query{}, report.OfVariable("ci"), 10)
+	rows, from, err := report.TopWithinRetention(t.Context(), report.New(s), report.Query{}, report.OfVariable("ci"), 10)
 	require.NoError(t, err)
 	require.Len(t, rows, 1, "values of the variable: only the kept download counts")
 	assert.Equal(t, "true", rows[0].Key, "value of the variable")

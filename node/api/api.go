@@ -96,10 +96,10 @@ type Options struct {
 	Document func(*huma.OpenAPI)
 
 	// Reports provides statistics. If it is nil, the API has no operations for reports.
-	Reports Reports
+	Reports *report.Client
 
 	// Lookups are used to find out how changes affect stored events. It may be nil.
-	Lookups report.Lookups
+	Lookups *report.Client
 
 	// Tester tries the new destinations of packages. It may be nil.
 	Tester *filecheck.Tester

@@ -16,6 +16,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/publiccounts"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/node/change"
@@ -54,6 +55,7 @@ type testEnv struct {
 	catalog change.Catalog
 	api     *API
 	reports *reports
+	client  *report.Client // of reports
 }
 
 const base = "base.test"
@@ -167,6 +169,7 @@ func fill(tb testing.TB, in change.Catalog) {
 // newTestEnvWith returns an environment with a filled catalog.
 func newTestEnvWith(tb testing.TB, in change.Catalog) *testEnv {
 	env := &testEnv{tb: tb, catalog: in, reports: &reports{}}
+	env.client = env.reports.client()
 	control := access.New(access.Options{Catalog: env.catalog})
 	routes := func() *table.Table {
 		built, err := table.Build(env.catalog.View(), table.Options{BaseDomain: base})
@@ -188,7 +191,7 @@ func newTestEnvWith(tb testing.TB, in change.Catalog) *testEnv {
 		Releases:     downloaded,
 		AwaitRelease: awaitRelease,
 		Counters:     publiccounts.New(publiccounts.Options{Store: &webapi.Store{View: env.catalog.View, Sealer: plainSealer{}}, Logger: slog.New(slog.DiscardHandler)}).Of,
-		Reports:      env.reports, Notifications: notify.New(notify.Options{
+		Reports:      env.client, Notifications: notify.New(notify.Options{
 			View: in.View, Propose: in.Propose, Sealer: plainSealer{}, Actor: catalog.Actor{Kind: "node", Operator: true},
 			Transport: webhooks{}, BaseURL: func() string { return "https://gate.example" }, Logger: slog.New(slog.DiscardHandler),
 		}),
@@ -289,7 +292,7 @@ func (env *testEnv) do(token, method, target, body string, headers ...string) re
 		r.Header.Set(headers[i], headers[i+1])
 	}
 	rec := httptest.NewRecorder()
-	if env.api == shared && shared.opts.Reports != Reports(env.reports) {
+	if env.api == shared && shared.opts.Reports != env.client {
 		env.tb.Fatal("a newer environment uses the shared API")
 	}
 	env.api.ServeHTTP(rec, r)

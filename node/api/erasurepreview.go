@@ -98,7 +98,7 @@ func previewErasure(c *Call, in *struct{ Body ErasureBody }) (*output[ErasurePre
 }
 
 // countVariables returns the number of downloads, views and events that have each variable.
-func countVariables(ctx context.Context, r Reports, q report.Query) (map[string]int64, error) {
+func countVariables(ctx context.Context, r *report.Client, q report.Query) (map[string]int64, error) {
 	counts := map[string]int64{}
 	for _, q.Measure = range []report.Measure{report.Downloads, report.Views, report.Events} {
 		rows, err := r.Top(ctx, q, report.ByVariable, maxSearchedVariables)

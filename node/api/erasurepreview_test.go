@@ -10,21 +10,27 @@ import (
 )
 
 // variableReports has variables in views only, and days that have expired.
-type variableReports struct{ Reports }
+type variableReports struct{}
 
 var variablesKeptFrom = time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
 
-func (variableReports) Preview(_ context.Context, s report.Selection) (report.Preview, error) {
+func (r variableReports) client() *report.Client {
+	return report.New(nil).
+		Override(report.PreviewKind, r.readPreview).
+		Override(report.TopKind, r.readTop)
+}
+
+func (variableReports) readPreview(_ context.Context, _ report.Query, args report.SelectionArgs) (report.Preview, error) {
 	preview := report.Preview{KeptFrom: variablesKeptFrom}
-	inURL := s.URLPattern != "" && regexp.MustCompile(s.URLPattern).MatchString("/login?next=%2F%3Fphone%3D1")
-	inVariable := len(s.Filters) > 0 && s.Filters[0].Dimension == "variable:email"
+	inURL := args.Selection.URLPattern != "" && regexp.MustCompile(args.Selection.URLPattern).MatchString("/login?next=%2F%3Fphone%3D1")
+	inVariable := len(args.Selection.Filters) > 0 && args.Selection.Filters[0].Dimension == "variable:email"
 	if inURL || inVariable {
 		preview.Days = []report.PreviewDay{{Requests: 9}}
 	}
 	return preview, nil
 }
 
-func (variableReports) Top(_ context.Context, q report.Query, _ report.Dimension, _ int) ([]report.Row, error) {
+func (variableReports) readTop(_ context.Context, q report.Query, _ report.ListArgs) ([]report.Row, error) {
 	if q.From.Before(variablesKeptFrom) {
 		return nil, report.ErrExpired
 	}
@@ -38,7 +44,7 @@ func TestPreviewsOfErasuresCountEventsAndNameSimilarVariables(t *testing.T) {
 	const path = acmeErasures + "/preview"
 	env := newTestEnv(t)
 	opts := env.api.opts
-	opts.Reports = variableReports{}
+	opts.Reports = variableReports{}.client()
 	env.api = New(opts)
 
 	env.as("root", "POST", path, `{"package":"rocket","variable":"email"}`).expect(t, 200, "is in 9 stored events",

@@ -13,7 +13,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// storedRows implements [report.Lookups].
+// storedRows answers the reports that tell the effects of a change.
 type storedRows struct {
 	orphans  []catalog.Orphan
 	imports  map[string][]string // IDs of packages
@@ -21,26 +21,38 @@ type storedRows struct {
 	err      error
 }
 
-func (s storedRows) Orphans(context.Context) ([]catalog.Orphan, error) { return s.orphans, s.err }
-
-func (s storedRows) Packages(_ context.Context, of report.Selection) ([]string, error) {
-	return s.imports[of.ImportID], s.err
+func (s storedRows) reports() *report.Client {
+	return report.New(nil).
+		Override(report.OrphansKind, s.readOrphans).
+		Override(report.PackagesKind, s.readPackages).
+		Override(report.NetworkOwnersKind, s.readNetworkOwners).
+		Override(report.NetworksKind, s.readNetworks).
+		Override(report.LatestKind, s.readLatest).
+		Override(report.TotalsKind, s.readTotals)
 }
 
-func (s storedRows) NetworkOwners(context.Context, []uint32) (map[uint32][]string, error) {
+func (s storedRows) readOrphans(context.Context, report.Query, report.NoArgs) ([]catalog.Orphan, error) {
+	return s.orphans, s.err
+}
+
+func (s storedRows) readPackages(_ context.Context, _ report.Query, args report.SelectionArgs) ([]string, error) {
+	return s.imports[args.Selection.ImportID], s.err
+}
+
+func (s storedRows) readNetworkOwners(context.Context, report.Query, report.NetworkOwnersArgs) (map[uint32][]string, error) {
 	return s.networks, s.err
 }
 
-func (s storedRows) Networks(context.Context, report.Query, int) ([]report.Network, error) {
+func (s storedRows) readNetworks(context.Context, report.Query, report.LimitArgs) ([]report.Network, error) {
 	return nil, s.err
 }
 
-// Latest finds an event for every company, so no name is new.
-func (s storedRows) Latest(context.Context, report.Query, int) ([]report.Latest, error) {
+// readLatest finds an event for every company, so no name is new.
+func (s storedRows) readLatest(context.Context, report.Query, report.LimitArgs) ([]report.Latest, error) {
 	return []report.Latest{{}}, s.err
 }
 
-func (s storedRows) Totals(context.Context, report.Query) (report.Totals, error) {
+func (s storedRows) readTotals(context.Context, report.Query, report.NoArgs) (report.Totals, error) {
 	return report.Totals{}, s.err
 }
 
@@ -59,7 +71,7 @@ func (a response) warns(t *testing.T, parts ...string) {
 
 func TestAdminsOfAPackageUndoOnlyItsImports(t *testing.T) {
 	env := newTestEnv(t)
-	env.api.opts.Lookups = storedRows{imports: map[string][]string{"own": {"file"}, "both": {"file", "npm"}, "wide": {"file", "python"}, "views": {""}}}
+	env.api.opts.Lookups = storedRows{imports: map[string][]string{"own": {"file"}, "both": {"file", "npm"}, "wide": {"file", "python"}, "views": {""}}}.reports()
 	view := env.catalog.View()
 	for id, role := range map[string]catalog.Role{"file": catalog.RoleAdmin, "npm": catalog.RoleAdmin, "python": catalog.RoleMember} {
 		env.apply(catalog.Op{Permission: view.NewPermission("kay-"+id, view.Package(id), "user-kay", role)})
@@ -99,7 +111,7 @@ func TestAdminsOfAPackageSeeNoneOfItsOtherExclusions(t *testing.T) {
 // The store may not know yet that a package has left the owner.
 func TestAdminsOfAPackageUndoNothingInPackagesOfOtherOwners(t *testing.T) {
 	env := newTestEnv(t)
-	env.api.opts.Lookups = storedRows{imports: map[string][]string{"moved": {"joes"}}}
+	env.api.opts.Lookups = storedRows{imports: map[string][]string{"moved": {"joes"}}}.reports()
 	view := env.catalog.View()
 	env.apply(permission("kay", catalog.RoleAdmin), catalog.Op{Permission: view.NewPermission("kay-file", view.Package("file"), "user-kay", catalog.RoleAdmin)})
 
@@ -116,7 +128,7 @@ func TestTransfersNameNoExclusionsToATokenThatCannotRead(t *testing.T) {
 
 func TestTransfersNameOnlyExclusionsThatTheCallerMayRead(t *testing.T) {
 	env := newTestEnv(t)
-	env.api.opts.Lookups = storedRows{}
+	env.api.opts.Lookups = storedRows{}.reports()
 	env.apply(
 		catalog.Op{Exclusion: &catalog.Exclusion{ID: "junk", Owner: "joe", Query: "version=junk", Reason: "Internal"}},
 		catalog.Op{Exclusion: &catalog.Exclusion{ID: "home", Owner: "joe", CIDR: "192.0.2.0/24"}},
@@ -129,7 +141,7 @@ func TestTransfersNameOnlyExclusionsThatTheCallerMayRead(t *testing.T) {
 
 func TestChangesOfNetworksNameTheExclusionsThatTheyAffect(t *testing.T) {
 	env := newTestEnv(t)
-	env.api.opts.Lookups = storedRows{networks: map[uint32][]string{64500: {"Tidal Labs Inc."}}}
+	env.api.opts.Lookups = storedRows{networks: map[uint32][]string{64500: {"Tidal Labs Inc."}}}.reports()
 	env.apply(
 		catalog.Op{Network: &catalog.Network{ID: "network", Number: 64500, Type: catalog.Business}},
 		catalog.Op{Exclusion: &catalog.Exclusion{ID: "old", Owner: "acme", Query: "company=Tidal+Labs"}},
@@ -162,7 +174,7 @@ func TestPackagesOfOperatorsContinueRestoredCounts(t *testing.T) {
 	for id, name := range map[string]string{"lost-a": "a", "lost-b": "b", "lost-c": "c", "lost-d": "d", "lost-e1": "e", "lost-e2": "e"} {
 		rows.orphans = append(rows.orphans, catalog.Orphan{Kind: catalog.KindPackage, ID: id, Owner: "acme", Name: name, Type: catalog.NPM})
 	}
-	env.api.opts.Lookups = rows
+	env.api.opts.Lookups = rows.reports()
 
 	env.as("root", "POST", acme, `{"type":"npm","name":"a"}`).expect(t, 201, "lost-a").warns(t, "takes the ID lost-a")
 	env.as("root", "POST", "/v1/entries/acme/packages", `{"keys":{"type":"npm","name":"b"}}`).expect(t, 201, "lost-b").warns(t, "takes the ID lost-b")
@@ -173,7 +185,7 @@ func TestPackagesOfOperatorsContinueRestoredCounts(t *testing.T) {
 	require.NoError(t, editWith(t, NewEditor(env.api.opts), env.signIn("root"), "", effects.ConsentTo(""), form))
 	env.as("root", "GET", acme+"/lost-c", "").expect(t, 200)
 
-	env.api.opts.Lookups = storedRows{err: report.ErrUnreachable}
+	env.api.opts.Lookups = storedRows{err: report.ErrUnreachable}.reports()
 	env.as("root", "POST", acme, `{"type":"npm","name":"f"}`).expect(t, 201).warns(t, "statistics can't be read")
 }
 
@@ -183,7 +195,7 @@ func TestAdminsOfAPackageExcludeNothingForTheWholeOwner(t *testing.T) {
 	env.apply(catalog.Op{Permission: view.NewPermission("kay-file", view.Package("file"), "user-kay", catalog.RoleAdmin)})
 	env.as("kay", "POST", acmeExclusions, `{"import":"own"}`).expect(t, 503) // no store knows its packages
 
-	env.api.opts.Lookups = storedRows{imports: map[string][]string{"own": {"file"}}}
+	env.api.opts.Lookups = storedRows{imports: map[string][]string{"own": {"file"}}}.reports()
 	for _, body := range []string{`{"import":"own","query":"version=1"}`, `{"query":"version=1"}`, `{"cidr":"192.0.2.0/24"}`} {
 		env.as("kay", "POST", acmeExclusions, body).expect(t, 403, "can only undo imports")
 	}

@@ -10,19 +10,22 @@ import (
 )
 
 // versionReports has downloads of two releases and of an unknown version, since the time "began".
-type versionReports struct {
-	Reports
-	began time.Time
+type versionReports struct{ began time.Time }
+
+func (r versionReports) client() *report.Client {
+	return report.New(nil).
+		Override(report.TopKind, r.readTop).
+		Override(report.SeriesKind, r.readSeries)
 }
 
-func (r versionReports) Top(_ context.Context, q report.Query, _ report.Dimension, _ int) ([]report.Row, error) {
+func (r versionReports) readTop(_ context.Context, q report.Query, _ report.ListArgs) ([]report.Row, error) {
 	if !r.began.Before(q.To) {
 		return nil, nil
 	}
 	return []report.Row{{Key: "1.2", Count: 5}, {Key: "v1.2", Count: 1}, {Key: "1.1", Count: 3}, {Count: 1}}, nil
 }
 
-func (r versionReports) Series(_ context.Context, q report.Query, _ report.Bucket) ([]report.Point, error) {
+func (r versionReports) readSeries(_ context.Context, q report.Query, _ report.StepArgs) ([]report.Point, error) {
 	if !r.began.Before(q.To) {
 		return nil, nil
 	}
@@ -41,7 +44,7 @@ func TestReleasesAreCountedInSevenDays(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			env := newTestEnv(t)
 			opts := env.api.opts
-			opts.Now, opts.Reports = func() time.Time { return now }, versionReports{began: c.began}
+			opts.Now, opts.Reports = func() time.Time { return now }, versionReports{began: c.began}.client()
 			env.api = New(opts)
 			env.as("bob", "POST", withdrawals, `{"version":"1.2","reason":"x"}`).expect(t, http.StatusOK) // the host lists no releases
 

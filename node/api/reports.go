@@ -9,25 +9,10 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
-	"github.com/tallygate/tallygate/analytics/report/explain"
 	"github.com/tallygate/tallygate/analytics/report/filter"
-	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
-
-// Reports provides statistics. *report.Reader implements it.
-type Reports interface {
-	explain.Reports
-	trend.Reports
-	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
-	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)
-	Coverage(ctx context.Context, q report.Query) (report.Coverage, error)
-	Variables(ctx context.Context, q report.Query) (report.Variables, error)
-	Values(ctx context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error)
-	Preview(ctx context.Context, s report.Selection) (report.Preview, error)
-	Versions(ctx context.Context, q report.Query) ([]string, error)
-}
 
 // reportTimeout is the maximum duration of a report.
 const reportTimeout = time.Minute
@@ -182,7 +167,7 @@ func (a *API) addOwners(q report.Query, by report.Dimension, rows []report.Row) 
 
 // coverage returns the share of requests with a known company, which accompanies lists of companies. It returns nil for other
 // dimensions, and for measures that count unique sources.
-func coverage(ctx context.Context, r Reports, q report.Query, by report.Dimension) (*report.Coverage, error) {
+func coverage(ctx context.Context, r *report.Client, q report.Query, by report.Dimension) (*report.Coverage, error) {
 	if by != report.ByCompany || q.Measure.CountsSources() {
 		return nil, nil
 	}

@@ -32,7 +32,24 @@ type reports struct {
 	seesOwner bool // of the last list of companies
 }
 
-func (r *reports) Totals(_ context.Context, q report.Query) (report.Totals, error) {
+func (r *reports) client() *report.Client {
+	return report.New(nil).
+		Override(report.TotalsKind, r.readTotals).
+		Override(report.SeriesKind, r.readSeries).
+		Override(report.TopKind, r.readTop).
+		Override(report.BreakdownKind, r.readBreakdown).
+		Override(report.CompaniesKind, r.readCompanies).
+		Override(report.DaysKind, r.readDays).
+		Override(report.StackKind, r.readStack).
+		Override(report.CoverageKind, r.readCoverage).
+		Override(report.InstallationsKind, r.readInstallations).
+		Override(report.VariablesKind, r.readVariables).
+		Override(report.ValuesKind, r.readValues).
+		Override(report.VersionsKind, r.readVersions).
+		Override(report.PreviewKind, r.readPreview)
+}
+
+func (r *reports) readTotals(_ context.Context, q report.Query, _ report.NoArgs) (report.Totals, error) {
 	r.queries = append(r.queries, q)
 	if r.onlyUTC && q.Zone != time.UTC {
 		return report.Totals{}, report.ErrExpired
@@ -40,68 +57,68 @@ func (r *reports) Totals(_ context.Context, q report.Query) (report.Totals, erro
 	return report.Totals{Downloads: int64(len(r.queries))}, r.err
 }
 
-func (r *reports) Series(_ context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
-	r.asked = append(r.asked, string(step))
+func (r *reports) readSeries(_ context.Context, q report.Query, args report.StepArgs) ([]report.Point, error) {
+	r.asked = append(r.asked, string(args.Step))
 	r.queries = append(r.queries, q)
 	return []report.Point{{Time: q.From, Count: 1}}, r.err
 }
 
-func (r *reports) Top(_ context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error) {
-	r.asked = append(r.asked, fmt.Sprint(by, " ", limit))
+func (r *reports) readTop(_ context.Context, q report.Query, args report.ListArgs) ([]report.Row, error) {
+	r.asked = append(r.asked, fmt.Sprint(args.By, " ", args.Limit))
 	r.queries = append(r.queries, q)
-	return []report.Row{{Key: "DE", Label: string(by), Count: 2}}, r.err
+	return []report.Row{{Key: "DE", Label: string(args.By), Count: 2}}, r.err
 }
 
-func (r *reports) Breakdown(_ context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error) {
-	r.asked = append(r.asked, fmt.Sprint(by, " ", limit))
+func (r *reports) readBreakdown(_ context.Context, q report.Query, args report.ListArgs) ([]report.Part, error) {
+	r.asked = append(r.asked, fmt.Sprint(args.By, " ", args.Limit))
 	r.queries = append(r.queries, q)
 	return []report.Part{{Key: "ACME", Downloads: 3}}, r.err
 }
 
-func (r *reports) Companies(_ context.Context, q report.Query, list report.CompanyList) (report.Companies, error) {
-	r.asked = append(r.asked, fmt.Sprintf("%s %q %q %d %d", list.Stage, list.Search, list.Sort, list.Offset, list.Limit))
-	r.seesOwner = list.SeesOwner
+func (r *reports) readCompanies(_ context.Context, q report.Query, args report.CompaniesArgs) (report.Companies, error) {
+	r.asked = append(r.asked, fmt.Sprintf("%s %q %q %d %d", args.List.Stage, args.List.Search, args.List.Sort, args.List.Offset, args.List.Limit))
+	r.seesOwner = args.List.SeesOwner
 	r.queries = append(r.queries, q)
 	results := []report.Company{{Name: "ACME", Stage: report.Growing, Count: 300, Previous: 200}, {Name: "Wegmans Food Markets"}}
 	return report.Companies{Results: results, Compared: true}, r.err
 }
 
-func (r *reports) Days(context.Context, report.Query, report.Span, report.Span, []report.Dimension) ([]report.Daily, error) {
+func (r *reports) readDays(context.Context, report.Query, report.DaysArgs) ([]report.Daily, error) {
 	return nil, r.err
 }
 
-func (r *reports) Stack(context.Context, report.Query, report.Bucket, report.Dimension, int) ([]report.ValueSeries, error) {
+func (r *reports) readStack(context.Context, report.Query, report.StackArgs) ([]report.ValueSeries, error) {
 	return nil, r.err
 }
 
-func (r *reports) Coverage(context.Context, report.Query) (report.Coverage, error) {
+func (r *reports) readCoverage(context.Context, report.Query, report.NoArgs) (report.Coverage, error) {
 	return report.Coverage{Company: 1, Hosting: 2, ISP: 3, Unknown: 4}, r.err
 }
 
-func (r *reports) Installations(_ context.Context, q report.Query, step report.Bucket) (report.Installations, error) {
-	r.asked = append(r.asked, string(step))
+func (r *reports) readInstallations(_ context.Context, q report.Query, args report.StepArgs) (report.Installations, error) {
+	r.asked = append(r.asked, string(args.Step))
 	r.queries = append(r.queries, q)
 	return report.Installations{Count: 5}, r.err
 }
 
-func (r *reports) Variables(_ context.Context, q report.Query) (report.Variables, error) {
+func (r *reports) readVariables(_ context.Context, q report.Query, _ report.NoArgs) (report.Variables, error) {
 	r.queries = append(r.queries, q)
 	return report.Variables{Results: []report.SentVariable{{Name: "user", Events: 2, LooksLike: "email"}}}, r.err
 }
 
-// Values counts fewer events the more filters there are.
-func (r *reports) Values(_ context.Context, q report.Query, by report.Dimension, per report.Unit, limit int) (report.Values, error) {
-	r.asked = append(r.asked, fmt.Sprint(by, " ", per, " ", limit))
+// readValues counts fewer events the more filters there are.
+func (r *reports) readValues(_ context.Context, q report.Query, args report.ValuesArgs) (report.Values, error) {
+	r.asked = append(r.asked, fmt.Sprint(args.By, " ", args.Per, " ", args.Limit))
 	r.queries = append(r.queries, q)
 	return report.Values{Results: []report.Row{{Key: "1.2", Count: int64(4 - 3*len(q.Filters))}}}, r.err
 }
 
-func (r *reports) Versions(context.Context, report.Query) ([]string, error) {
+func (r *reports) readVersions(context.Context, report.Query, report.NoArgs) ([]string, error) {
 	return []string{"1.5", "1.10"}, r.err
 }
 
-func (r *reports) Preview(_ context.Context, s report.Selection) (report.Preview, error) {
-	r.selections = append(r.selections, s)
+func (r *reports) readPreview(_ context.Context, _ report.Query, args report.SelectionArgs) (report.Preview, error) {
+	r.selections = append(r.selections, args.Selection)
 	return r.preview, r.err
 }
 

@@ -39,7 +39,7 @@ type Service struct {
 
 	// These are used to find the effects, and Lookups also to follow renames. Each may be nil.
 	Table         func() *table.Table // returns nil before the first routing table
-	Lookups       report.Lookups
+	Lookups       *report.Client
 	Notifications *notify.Service
 }
 

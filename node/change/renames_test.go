@@ -18,25 +18,32 @@ import (
 
 // noEvents are the statistics of a cluster that has recorded nothing.
 type noEvents struct {
-	report.Lookups
 	err          error
 	ownerQueries int
 }
 
-func (n *noEvents) NetworkOwners(context.Context, []uint32) (map[uint32][]string, error) {
+func (n *noEvents) reports() *report.Client {
+	return report.New(nil).
+		Override(report.NetworkOwnersKind, n.readNetworkOwners).
+		Override(report.NetworksKind, n.readNetworks).
+		Override(report.LatestKind, n.readLatest).
+		Override(report.TotalsKind, n.readTotals)
+}
+
+func (n *noEvents) readNetworkOwners(context.Context, report.Query, report.NetworkOwnersArgs) (map[uint32][]string, error) {
 	n.ownerQueries++
 	return nil, n.err
 }
 
-func (n *noEvents) Networks(context.Context, report.Query, int) ([]report.Network, error) {
+func (n *noEvents) readNetworks(context.Context, report.Query, report.LimitArgs) ([]report.Network, error) {
 	return nil, n.err
 }
 
-func (n *noEvents) Latest(context.Context, report.Query, int) ([]report.Latest, error) {
+func (n *noEvents) readLatest(context.Context, report.Query, report.LimitArgs) ([]report.Latest, error) {
 	return nil, n.err
 }
 
-func (n *noEvents) Totals(context.Context, report.Query) (report.Totals, error) {
+func (n *noEvents) readTotals(context.Context, report.Query, report.NoArgs) (report.Totals, error) {
 	return report.Totals{}, n.err
 }
 
@@ -54,7 +61,7 @@ func newServiceWithOrbit(t *testing.T, statistics *noEvents) (*Service, *fakeCat
 		catalog.Op{Segment: &catalog.Segment{ID: "segment", Owner: "acme", Name: "Customer", Query: "company=Orbit"}},
 		catalog.Op{Exclusion: &catalog.Exclusion{ID: "exclusion", Owner: "acme", Query: "company=Orbit"}},
 	)
-	s.Lookups = statistics
+	s.Lookups = statistics.reports()
 	return s, c
 }
 

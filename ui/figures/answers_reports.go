@@ -4,18 +4,29 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// pageReports queries the same report only once for all panels of a page. Each caller gets its own copy of a slice.
-// The latest events aren't shared, because the live list continues from the time of its panel's request.
-type pageReports struct{ Reports }
+// sharedReports are the reports that several panels of a page may ask for. The latest events aren't among them, because the live
+// list continues from the time of its panel's request.
+var sharedReports = []string{
+	report.TotalsKind.Name, report.CoverageKind.Name, report.SeriesKind.Name, report.TopKind.Name, report.NetworksKind.Name, report.StackKind.Name,
+}
 
-// listsKey is the context key for the dimensions whose lists on the page use the same filters, and can therefore be read together.
-type listsKey struct{}
+// pageReports returns reports that run each of [sharedReports] only once for all panels of a page. Each panel gets its own copy.
+func pageReports(reports *report.Client) *report.Client {
+	shared := report.NewClient(func(ctx context.Context, req report.Request) (any, error) {
+		if !slices.Contains(sharedReports, req.Name) {
+			return reports.Do(ctx, req)
+		}
+
+		result, err := once(ctx, reportKey(req.Name, req.Query, req.Args), func(ctx context.Context) (any, error) { return reports.Do(ctx, req) })
+		return report.Clone(result), err
+	})
+	return shared.Override(report.ChangesKind, pageLists{reports}.changes)
+}
 
 // reportKey identifies a report. It quotes the filters, whose values may contain spaces. It also sorts them,
 // because a page and the URL of its panel may order them differently.
@@ -30,61 +41,22 @@ func reportKey(name string, q report.Query, arguments ...any) string {
 	return fmt.Sprintf("%s %v %v %v", name, filters, q, arguments)
 }
 
-func (r pageReports) Totals(ctx context.Context, q report.Query) (report.Totals, error) {
-	return once(ctx, reportKey("totals", q), func(ctx context.Context) (report.Totals, error) {
-		return r.Reports.Totals(ctx, q)
-	})
-}
+// listsKey is the context key for the dimensions whose lists on the page use the same filters, and can therefore be read together.
+type listsKey struct{}
 
-func (r pageReports) Coverage(ctx context.Context, q report.Query) (report.Coverage, error) {
-	return once(ctx, reportKey("coverage", q), func(ctx context.Context) (report.Coverage, error) {
-		return r.Reports.Coverage(ctx, q)
-	})
-}
+// pageLists reads the lists of a page together.
+type pageLists struct{ reports *report.Client }
 
-func (r pageReports) Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error) {
-	found, err := once(ctx, reportKey("series", q, step), func(ctx context.Context) ([]report.Point, error) {
-		return r.Reports.Series(ctx, q, step)
-	})
-	return slices.Clone(found), err
-}
-
-func (r pageReports) Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error) {
-	found, err := once(ctx, reportKey("top", q, by, limit), func(ctx context.Context) ([]report.Row, error) {
-		return r.Reports.Top(ctx, q, by, limit)
-	})
-	return slices.Clone(found), err
-}
-
-func (r pageReports) Networks(ctx context.Context, q report.Query, limit int) ([]report.Network, error) {
-	found, err := once(ctx, reportKey("networks", q, limit), func(ctx context.Context) ([]report.Network, error) {
-		return r.Reports.Networks(ctx, q, limit)
-	})
-	return slices.Clone(found), err
-}
-
-func (r pageReports) Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error) {
-	found, err := once(ctx, reportKey("stack", q, step, by, limit), func(ctx context.Context) ([]report.ValueSeries, error) {
-		return r.Reports.Stack(ctx, q, step, by, limit)
-	})
-
-	found = slices.Clone(found)
-	for i := range found {
-		found[i].Counts = slices.Clone(found[i].Counts)
-	}
-	return found, err
-}
-
-// Changes reads all of the page's lists together when the first panel asks for one, so a list may have more rows than limit. If
-// the combined query fails, Changes reads only the requested list, which may need less memory or may not depend on expired events.
-func (r pageReports) Changes(ctx context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error) {
+// changes reads all of the page's lists when the first panel asks for one, so a list may have more rows than the limit. If the
+// combined query fails, changes reads only the requested list, which may need less memory or may not depend on expired events.
+func (l pageLists) changes(ctx context.Context, q report.Query, args report.ChangesArgs) (map[report.Dimension]report.Changes, error) {
 	type changes = map[report.Dimension]report.Changes
 
 	lists, _ := ctx.Value(listsKey{}).([]report.Dimension)
-	if len(by) == 1 && slices.Contains(lists, by[0]) {
-		longest := max(limit, len(catalog.CountryNames()))
-		all, err := once(ctx, reportKey("lists", q, from, to, lists, longest), func(ctx context.Context) (changes, error) {
-			all, err := r.Reports.Changes(ctx, q, from, to, lists, longest)
+	if len(args.By) == 1 && slices.Contains(lists, args.By[0]) {
+		longest := max(args.Limit, len(catalog.CountryNames()))
+		all, err := once(ctx, reportKey("lists", q, args.From, args.To, lists, longest), func(ctx context.Context) (changes, error) {
+			all, err := l.reports.Changes(ctx, q, args.From, args.To, lists, longest)
 			if err != nil {
 				all = nil // cache the failure as an empty result, so that late panels don't repeat the query
 			}
@@ -95,7 +67,7 @@ func (r pageReports) Changes(ctx context.Context, q report.Query, from, to time.
 		}
 	}
 
-	return once(ctx, reportKey("changes", q, from, to, by, limit), func(ctx context.Context) (changes, error) {
-		return r.Reports.Changes(ctx, q, from, to, by, limit)
+	return once(ctx, reportKey(report.ChangesKind.Name, q, args), func(ctx context.Context) (changes, error) {
+		return l.reports.Changes(ctx, q, args.From, args.To, args.By, args.Limit)
 	})
 }

@@ -50,7 +50,7 @@ func (st state) filteredVariables() fields {
 func (s *handler) fields(ctx context.Context, st state) *fields {
 	p := st.filteredVariables()
 	q := st.additive().untilNow().query().OfPackages()
-	rows, _, err := report.TopOfKept(ctx, s.opts.Reports, q, report.ByVariable, longList)
+	rows, _, err := report.TopWithinRetention(ctx, s.opts.Reports, q, report.ByVariable, longList)
 	s.settle(ctx, &p.frame, err)
 
 	for _, row := range rows {

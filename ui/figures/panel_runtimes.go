@@ -43,7 +43,7 @@ func (s *handler) runtimes(ctx context.Context, st state) *runtimes {
 	p := &runtimes{Name: r.name, ID: "runtimes", URL: st.at("/panel/runtimes"), Refresh: st.period.current(st.now)}
 
 	q := st.withMeasure(measures[0]).query()
-	rows, keptFrom, err := report.TopOfKept(ctx, s.opts.Reports, q, report.OfVariable(r.variable), maxFileRows)
+	rows, keptFrom, err := report.TopWithinRetention(ctx, s.opts.Reports, q, report.OfVariable(r.variable), maxFileRows)
 	s.settle(ctx, &p.frame, err)
 	if !keptFrom.IsZero() {
 		p.KeptFrom = display.Day(keptFrom, st.now)

@@ -30,17 +30,12 @@ var Templates embed.FS
 // Options are what the pages use.
 type Options struct {
 	Registries imagemove.Registries
-	Reports    Reports
-}
-
-// Reports returns what was pulled. See [report.Reader].
-type Reports interface {
-	Pulled(ctx context.Context, q report.Query, limit int) (map[string][]report.Pulled, error)
+	Reports    *report.Client
 }
 
 type handler struct {
 	*page.Site
-	reports Reports
+	reports *report.Client
 	editor  manage.Editor
 	checker *imagemove.Checker
 }

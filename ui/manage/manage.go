@@ -47,7 +47,7 @@ type Options struct {
 	Domains *domains.Verifier
 	Badges  http.Handler // public badges, for previews
 	Notify  *notify.Service
-	Reports Reports
+	Reports *report.Client
 
 	// Counters has the sources of public counts that badges can name. It may be nil.
 	Counters publiccounts.Counters
@@ -63,12 +63,6 @@ type Options struct {
 
 	// Address returns the address of a client, which is never stored.
 	Address func(*http.Request) netip.Addr
-}
-
-// Reports returns the statistics of pixels. See [report.Reader].
-type Reports interface {
-	Totals(ctx context.Context, q report.Query) (report.Totals, error)
-	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
 }
 
 // Editor changes the catalog with the rules of the API.

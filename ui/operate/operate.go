@@ -12,6 +12,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/recorder"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/analytics/status"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -32,7 +33,7 @@ type Options struct {
 	Problems *problems.Finder
 	SQL      Statements
 	Steps    Steps
-	Reports  Reports
+	Reports  *report.Client
 	Notify   *notify.Service // may be nil
 
 	// Program and DataDir are absolute paths on this node's machine, for commands that run there.

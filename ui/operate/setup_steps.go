@@ -23,11 +23,6 @@ type Steps interface {
 	FetchNetworks(ctx context.Context)
 }
 
-// Reports returns statistics. See [report.Reader].
-type Reports interface {
-	Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error)
-}
-
 func (s *handler) mountSteps(mux *http.ServeMux) {
 	mux.Handle("GET /setup/account", s.operatorsOnly(catalog.ScopeRead, s.Show(s.accountStep)))
 	mux.Handle("GET /setup/networks", s.operatorsOnly(catalog.ScopeRead, s.Show(s.networksStep)))

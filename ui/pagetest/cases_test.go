@@ -192,7 +192,7 @@ func TestPagesAboutReleases(t *testing.T) {
 		}},
 		{"no downloads", fake.Member, withdrawn, with(stopped, silent), []string{"None were counted", "!It was downloaded"}},
 		{"no statistics", fake.Member, withdrawn, with(stopped, failing(errDisk)), []string{"Unavailable right now", "!It was downloaded"}},
-		{"a part of the statistics", fake.Member, withdrawn, with(stopped, beforeReport("Series", func(context.Context, report.Query) error {
+		{"a part of the statistics", fake.Member, withdrawn, with(stopped, beforeReport(report.SeriesKind.Name, func(context.Context, report.Query) error {
 			return errDisk
 		})), []string{"Unavailable right now", "!It was downloaded"}},
 		{"all tags of a release", fake.Member, "/releases?package=p-server", tags, []string{"| 737 | 74%"}},

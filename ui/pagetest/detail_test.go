@@ -27,8 +27,8 @@ import (
 // slowReports makes some reports take longer than a page waits.
 func slowReports(o *fake.World) {
 	o.Figures.Budget = time.Millisecond
-	for _, method := range []string{"Companies", "Breakdown", "Events"} {
-		beforeReport(method, func(ctx context.Context, _ report.Query) error { return needTime(ctx) })(o)
+	for _, name := range []string{report.CompaniesKind.Name, report.BreakdownKind.Name, report.EventsKind.Name} {
+		beforeReport(name, func(ctx context.Context, _ report.Query) error { return needTime(ctx) })(o)
 	}
 }
 
@@ -38,7 +38,7 @@ func openWithLateTotals(t *testing.T) *site {
 	t.Helper()
 	type sentKey struct{}
 
-	lateTotals := beforeReport("Totals", func(ctx context.Context, _ report.Query) error {
+	lateTotals := beforeReport(report.TotalsKind.Name, func(ctx context.Context, _ report.Query) error {
 		if sent, ok := ctx.Value(sentKey{}).(<-chan struct{}); ok {
 			select {
 			case <-sent:
@@ -255,7 +255,7 @@ func TestSharedSegmentsNeedAFilter(t *testing.T) {
 
 func TestActivitySaysThatDaysHaveExpired(t *testing.T) {
 	expired := func(w *fake.World) {
-		w.Figures.Reports = delayedTotals{w.Figures.Reports, report.Backlog{KeptFrom: time.Date(2026, 11, 3, 0, 0, 0, 0, time.UTC)}}
+		w.Figures.Reports = delayedTotals(w.Figures.Reports, report.Backlog{KeptFrom: time.Date(2026, 11, 3, 0, 0, 0, 0, time.UTC)})
 	}
 	open(t, expired).as(fake.Member).see("/events").want("Events before 3 Nov 2026 have expired")
 }

@@ -230,7 +230,7 @@ func TestPagesSayWhichDaysAreCorrected(t *testing.T) {
 	const notice = "The figures for 2 days from 21 Nov 2026 to 23 Nov 2026 are being recalculated"
 	s := open(t, func(o *fake.World) {
 		days := report.Corrected{Days: 2, First: fake.Now.AddDate(0, 0, -3), Last: fake.Now.AddDate(0, 0, -1)}
-		o.Figures.Reports = delayedTotals{o.Reports, report.Backlog{Corrected: days}}
+		o.Figures.Reports = delayedTotals(o.Reports, report.Backlog{Corrected: days})
 	}).as(fake.Member)
 	for _, path := range []string{"/", "/?view=chart", serverPage, "/companies", "/companies/CERN", "/top/version", "/events", "/exclusions", "/shared/" + fake.PackageLink} {
 		s.see(path).want(notice)
@@ -246,7 +246,7 @@ func TestPagesSayWhichDaysAreCorrected(t *testing.T) {
 func TestPagesForgetOldEventsThatWereExcluded(t *testing.T) {
 	var excluded atomic.Bool
 	s := open(t, func(o *fake.World) {
-		o.Figures.Reports = o.Reports.Until(&excluded, fake.Record(func() []event.Event { return trafficSince(0) }))
+		o.Figures.Reports = fake.Until(&excluded, o.Reports, fake.Record(func() []event.Event { return trafficSince(0) }))
 	}).as(fake.Member)
 	s.see("/").lacks("downloads today")
 

@@ -35,8 +35,8 @@ var onlyCurl = listing(report.ByClient, tally{"curl": 4})
 
 // countriesFail lets only the list of countries fail.
 func countriesFail(err error) func(*fake.World) {
-	return beforeReports(func(_ context.Context, c fake.Call) error {
-		if c.Lists(report.ByCountry) {
+	return beforeReports(func(_ context.Context, c report.Request) error {
+		if fake.Lists(c, report.ByCountry) {
 			return err
 		}
 		return nil
@@ -291,7 +291,7 @@ func TestPagesNameDaysWithoutTotals(t *testing.T) {
 	first := time.Date(2025, 3, 1, 0, 0, 0, 0, time.UTC)
 	for days, want := range map[int]string{2: "", 3: "Totals for 3 days from 1 Mar 2025 to 3 Mar 2025 aren’t ready yet"} {
 		s := open(t, func(o *fake.World) {
-			o.Figures.Reports = delayedTotals{o.Reports, report.Backlog{Days: days, First: first, Last: first.AddDate(0, 0, days-1)}}
+			o.Figures.Reports = delayedTotals(o.Reports, report.Backlog{Days: days, First: first, Last: first.AddDate(0, 0, days-1)})
 		}).as(fake.Operator)
 		for _, path := range []string{"/", "/panel/backlog"} {
 			d := s.see(path)
@@ -321,7 +321,7 @@ func TestExpiredPeriodsAreReported(t *testing.T) {
 		}
 		return nil
 	}
-	s = open(t, with(listing(report.ByClient, tally{"curl": 12}), sourcesExpired, beforeReport("Totals", expired), beforeReport("Series", expired))).as(fake.Operator)
+	s = open(t, with(listing(report.ByClient, tally{"curl": 12}), sourcesExpired, beforeReport(report.TotalsKind.Name, expired), beforeReport(report.SeriesKind.Name, expired))).as(fake.Operator)
 	d := s.see("/?by=total")
 	cards := d.within("#cards").texts(".card")
 	assert.Contains(t, cards[0], "12", "card of downloads")

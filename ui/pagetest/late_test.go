@@ -11,18 +11,14 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/ui"
-	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
 
 // slowCalendar answers the report of a company's calendar after two seconds, with the number of its run.
-type slowCalendar struct {
-	figures.Reports
-	runs atomic.Int64
-}
+type slowCalendar struct{ runs atomic.Int64 }
 
-func (c *slowCalendar) Stack(ctx context.Context, _ report.Query, _ report.Bucket, by report.Dimension, _ int) ([]report.ValueSeries, error) {
-	if by != report.ByCompany {
+func (c *slowCalendar) readStack(ctx context.Context, _ report.Query, args report.StackArgs) ([]report.ValueSeries, error) {
+	if args.By != report.ByCompany {
 		return nil, nil
 	}
 
@@ -40,8 +36,8 @@ func TestLatePanelWaitsForTheReportOfItsPage(t *testing.T) {
 		opts := fake.Sample()
 		opts.Logger = quiet
 		failing(report.ErrMemory)(opts) // the shared store is outside the bubble
-		calendar := &slowCalendar{Reports: opts.Figures.Reports}
-		opts.Figures.Reports = calendar
+		calendar := &slowCalendar{}
+		opts.Figures.Reports = opts.Figures.Reports.Override(report.StackKind, calendar.readStack)
 		operator, member := opts.SignIn(fake.Operator), opts.SignIn(fake.Member)
 		handler := ui.New(opts.Options)
 		see := func(session, path string) *doc {

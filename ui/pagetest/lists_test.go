@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
 
@@ -50,9 +51,9 @@ func TestRowsAreSharesOfTheFilteredTotal(t *testing.T) {
 }
 
 func TestSharesNeedNoFurtherReport(t *testing.T) {
-	noTotals := fake.Recorded().Before(func(_ context.Context, c fake.Call) error {
+	noTotals := fake.Before(fake.Recorded(), func(_ context.Context, c report.Request) error {
 		isFiltered := len(c.Query.Filters) > 0
-		assert.False(t, isFiltered && (c.Method == "Totals" || c.Method == "Series"), "%s reads the events again", c.Method)
+		assert.False(t, isFiltered && (c.Name == report.TotalsKind.Name || c.Name == report.SeriesKind.Name), "%s reads the events again", c.Name)
 		return nil
 	})
 

@@ -75,7 +75,7 @@ var firstDay = having(fake.Times(14, fake.Request("p-server", 0), func(e *event.
 }))
 
 func TestTodayIsIncludedIfTheFirstDayIsNotFoundInTime(t *testing.T) {
-	late := beforeReport("Series", func(ctx context.Context, q report.Query) error {
+	late := beforeReport(report.SeriesKind.Name, func(ctx context.Context, q report.Query) error {
 		if q.From.IsZero() {
 			return ctx.Err()
 		}
@@ -92,7 +92,7 @@ func TestFirstPageIsShownIfItsQueryExceedsTheBudget(t *testing.T) {
 	s := open(t, func(o *fake.World) {
 		bare(o)
 		o.Figures.Budget = budget
-		beforeReport("Series", func(ctx context.Context, _ report.Query) error {
+		beforeReport(report.SeriesKind.Name, func(ctx context.Context, _ report.Query) error {
 			if deadline, _ := ctx.Deadline(); time.Until(deadline) < 2*budget {
 				return context.DeadlineExceeded
 			}
@@ -102,7 +102,7 @@ func TestFirstPageIsShownIfItsQueryExceedsTheBudget(t *testing.T) {
 	late := open(t, func(o *fake.World) {
 		bare(o)
 		o.Figures.Budget = 1 // one nanosecond
-		beforeReport("Latest", func(ctx context.Context, _ report.Query) error {
+		beforeReport(report.LatestKind.Name, func(ctx context.Context, _ report.Query) error {
 			<-ctx.Done()
 			return ctx.Err()
 		})(o)

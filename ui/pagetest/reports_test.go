@@ -9,12 +9,11 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
 
 // reading returns a change that replaces the sample's reports with r.
-func reading(r *fake.Reports) func(*fake.World) {
+func reading(r *report.Client) func(*fake.World) {
 	return func(o *fake.World) { *o.Reports = *r }
 }
 
@@ -66,34 +65,29 @@ func failedPulls(n int, e event.Event, origin string) []event.Event {
 	return fake.Times(n, e)
 }
 
-// beforeReports calls hook before each report of the pages. See [fake.Reports.Before].
-func beforeReports(hook func(context.Context, fake.Call) error) func(*fake.World) {
-	return func(o *fake.World) { o.Figures.Reports = o.Figures.Reports.(*fake.Reports).Before(hook) }
+// beforeReports calls hook before each report of the pages. See [fake.Before].
+func beforeReports(hook func(context.Context, report.Request) error) func(*fake.World) {
+	return func(o *fake.World) { o.Figures.Reports = fake.Before(o.Figures.Reports, hook) }
 }
 
-// beforeReport is [beforeReports] for one method.
-func beforeReport(method string, hook func(context.Context, report.Query) error) func(*fake.World) {
-	return beforeReports(func(ctx context.Context, c fake.Call) error {
-		if c.Method != method {
+// beforeReport is [beforeReports] for the report with a name.
+func beforeReport(name string, hook func(context.Context, report.Query) error) func(*fake.World) {
+	return beforeReports(func(ctx context.Context, c report.Request) error {
+		if c.Name != name {
 			return nil
 		}
 		return hook(ctx, c.Query)
 	})
 }
 
-// afterReports edits each answer to the pages. See [fake.Reports.After].
+// afterReports edits each answer to the pages. See [fake.After].
 func afterReports(edit func(answer any) any) func(*fake.World) {
-	return func(o *fake.World) { o.Figures.Reports = o.Figures.Reports.(*fake.Reports).After(edit) }
+	return func(o *fake.World) { o.Figures.Reports = fake.After(o.Figures.Reports, edit) }
 }
 
-// delayedTotals is a store that hasn't finished the totals of some days.
-type delayedTotals struct {
-	figures.Reports
-	backlog report.Backlog
-}
-
-func (r delayedTotals) Backlog(context.Context, report.Query) (report.Backlog, error) {
-	return r.backlog, nil
+// delayedTotals returns the reports of a store that hasn't finished the totals of some days.
+func delayedTotals(reports *report.Client, backlog report.Backlog) *report.Client {
+	return reports.Override(report.BacklogKind, func(context.Context, report.Query, report.NoArgs) (report.Backlog, error) { return backlog, nil })
 }
 
 // magnified multiplies some counts, for figures that are too large to record.

@@ -34,14 +34,14 @@ func TestPythonVersionsHaveSharesOfTheDownloadsThatNameOne(t *testing.T) {
 
 func TestPythonVersionsCoverTheKeptDays(t *testing.T) {
 	keptFrom := fake.Request("p-cli", 10).Time.Truncate(24 * time.Hour)
-	refusesEarlierDays := beforeReports(func(_ context.Context, c fake.Call) error {
-		if c.Lists(report.OfVariable("python_version")) && c.Query.From.Before(keptFrom) {
+	refusesEarlierDays := beforeReports(func(_ context.Context, c report.Request) error {
+		if fake.Lists(c, report.OfVariable("python_version")) && c.Query.From.Before(keptFrom) {
 			return report.ErrExpired
 		}
 		return nil
 	})
 	namesTheDay := func(w *fake.World) {
-		w.Figures.Reports = delayedTotals{w.Figures.Reports, report.Backlog{KeptFrom: keptFrom}}
+		w.Figures.Reports = delayedTotals(w.Figures.Reports, report.Backlog{KeptFrom: keptFrom})
 	}
 
 	panel := open(t, with(pythonInstalls, refusesEarlierDays, namesTheDay)).as(fake.Member).see(pythonPage).within("#runtimes")

@@ -48,7 +48,7 @@ func TestLiveEventsInABrowser(t *testing.T) {
 
 func TestEmptyOverviewUpdatesWithTheFirstEvent(t *testing.T) {
 	var begun atomic.Bool
-	s := open(t, func(o *fake.World) { o.Figures.Reports = noEvents.Until(&begun, o.Reports) })
+	s := open(t, func(o *fake.World) { o.Figures.Reports = fake.Until(&begun, noEvents, o.Reports) })
 	b := show(t, s, "/", fake.Operator)
 	b.until(`document.getElementById("live-state").textContent === "Live" && document.querySelector("#cards") === null`)
 	begun.Store(true)

@@ -71,14 +71,14 @@ var errDisk = errors.New("disk I/O error")
 
 // failing makes every report fail with err.
 func failing(err error) func(*fake.World) {
-	return beforeReports(func(context.Context, fake.Call) error { return err })
+	return beforeReports(func(context.Context, report.Request) error { return err })
 }
 
 // slow makes every report block until its context ends.
 func slow(o *fake.World) {
 	o.Figures.Budget = 1 // one nanosecond
 	o.Manage.ReportsWait = 1
-	beforeReports(func(ctx context.Context, _ fake.Call) error {
+	beforeReports(func(ctx context.Context, _ report.Request) error {
 		<-ctx.Done()
 		return ctx.Err()
 	})(o)

@@ -22,14 +22,10 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/exports"
-	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/ui"
-	"github.com/tallygate/tallygate/ui/figures"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
-
-var _ figures.Reports = (*report.Reader)(nil)
 
 // site is a running UI and a browser without JavaScript.
 type site struct {

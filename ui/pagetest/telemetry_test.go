@@ -70,7 +70,7 @@ func TestPageOfManyEventsLeavesVariablesToTheBrowser(t *testing.T) {
 func TestVariablesAreReadAloneIfTheirGroupFails(t *testing.T) {
 	for _, err := range []error{report.ErrMemory, context.DeadlineExceeded, errors.New("this node doesn't support values-of-each")} {
 		fail := func(context.Context, report.Query) error { return err }
-		s := open(t, beforeReport("ValuesOfEach", fail)).as(fake.Member)
+		s := open(t, beforeReport(report.ValuesOfEachKind.Name, fail)).as(fake.Member)
 		s.see(telemetryPage).want("95th percentile")
 
 		panels := s.see("/panel/values/variable:status?in=p-telemetry&with=variable:nodes").all(".top")
@@ -85,7 +85,7 @@ func TestBrowserLoadsTheVariablesOfTheLastFilter(t *testing.T) {
 		}
 		return ctx.Err()
 	}
-	s := open(t, with(magnified(13_000), beforeReport("ValuesOfEach", hangsWithFilter)))
+	s := open(t, with(magnified(13_000), beforeReport(report.ValuesOfEachKind.Name, hangsWithFilter)))
 	const loaded = `!document.querySelector(".variable-group") && document.querySelector("#variables .grid > .top .figures") !== null`
 
 	b := show(t, s, telemetryPage, fake.Member)

@@ -62,7 +62,7 @@ func TestAPageInUTCLinksToPagesInUTC(t *testing.T) {
 
 // withExpiredDays makes the store report that each period has expired days.
 func withExpiredDays(o *fake.World) {
-	o.Figures.Reports = delayedTotals{o.Figures.Reports, report.Backlog{KeptFrom: time.Date(2026, 11, 10, 0, 0, 0, 0, time.UTC)}}
+	o.Figures.Reports = delayedTotals(o.Figures.Reports, report.Backlog{KeptFrom: time.Date(2026, 11, 10, 0, 0, 0, 0, time.UTC)})
 }
 
 func TestExpiredDaysAreShownInUTC(t *testing.T) {

@@ -39,7 +39,7 @@ type Pages struct {
 	*page.Site
 	Finder       *withdraw.Finder
 	Repositories repository.Kinds
-	Reports      figures.Reports
+	Reports      *report.Client
 	Counters     publiccounts.Counters
 	Manage       manage.Options
 

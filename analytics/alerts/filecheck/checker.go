@@ -40,18 +40,12 @@ import (
 type Options struct {
 	View     func() *catalog.View
 	Table    func() *table.Table
-	Reports  Reports
+	Reports  *report.Client
 	Recorder Recorder
 	Origins  *origin.Pool
 	Latest   *latest.Versions // resolves "latest" the same way as the gateway
 	Tester   *Tester
 	Logger   *slog.Logger
-}
-
-// Reports is implemented by [report.Reader].
-type Reports interface {
-	Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error)
-	Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error)
 }
 
 // Recorder stores events.

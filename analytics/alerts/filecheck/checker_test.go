@@ -50,7 +50,7 @@ func newTestChecker(t *testing.T, routes ...string) *testChecker {
 	pool := origin.New(origin.Options{AllowPrivate: true})
 	t.Cleanup(pool.CloseIdle)
 	tc.Checker = New(Options{
-		View: tc.store.View, Table: func() *table.Table { return tc.table }, Reports: tc, Recorder: tc,
+		View: tc.store.View, Table: func() *table.Table { return tc.table }, Reports: tc.reports(), Recorder: tc,
 		Origins: pool, Logger: slog.New(slog.DiscardHandler),
 	})
 	tc.hosts = map[string]*host{}
@@ -81,11 +81,17 @@ func (tc *testChecker) route(server string, paths ...string) {
 	tc.apply(catalog.Op{Package: p})
 }
 
-func (tc *testChecker) Redirects(context.Context, report.Query, int) ([]report.Redirect, error) {
+func (tc *testChecker) reports() *report.Client {
+	return report.New(nil).
+		Override(report.RedirectsKind, tc.readRedirects).
+		Override(report.FailuresKind, tc.readFailures)
+}
+
+func (tc *testChecker) readRedirects(context.Context, report.Query, report.LimitArgs) ([]report.Redirect, error) {
 	return tc.redirects, nil
 }
 
-func (tc *testChecker) Failures(context.Context, report.Query, int) ([]report.Failure, error) {
+func (tc *testChecker) readFailures(context.Context, report.Query, report.LimitArgs) ([]report.Failure, error) {
 	return tc.failures, nil
 }
 

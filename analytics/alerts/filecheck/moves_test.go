@@ -22,7 +22,7 @@ type leader struct {
 func newLeader(t *testing.T) *leader {
 	l := &leader{world: newWorld(t, filesAt("/*", "old.test/*"), "/a.tgz"), now: time.Now()}
 	l.lacking = []string{"new.test"}
-	l.moves = newMoves(&Options{View: l.store.View, Table: func() *table.Table { return l.table }, Reports: l, Recorder: l, Tester: l.tester})
+	l.moves = newMoves(&Options{View: l.store.View, Table: func() *table.Table { return l.table }, Reports: l.reports(), Recorder: l, Tester: l.tester})
 	return l
 }
 

@@ -38,9 +38,7 @@ const (
 
 // TesterOptions configure a [Tester].
 type TesterOptions struct {
-	Reports interface {
-		Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error)
-	}
+	Reports    *report.Client
 	Registries interface {
 		AskDigest(ctx context.Context, image *catalog.Image, as, reference string) (container.Head, error)
 		AskTags(ctx context.Context, image *catalog.Image, as string) ([]string, error)

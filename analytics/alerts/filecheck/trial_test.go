@@ -52,7 +52,7 @@ type world struct {
 
 func newWorld(t *testing.T, p *catalog.Package, paths ...string) *world {
 	w := &world{t: t, store: catalog.NewStore()}
-	w.tester = NewTester(TesterOptions{Reports: w, Registries: w, Indexes: w, Releases: w, Transport: w})
+	w.tester = NewTester(TesterOptions{Reports: w.reports(), Registries: w, Indexes: w, Releases: w, Transport: w})
 	w.apply(catalog.Op{Organization: &catalog.Organization{ID: "o", Name: "acme"}}, catalog.Op{Package: p})
 
 	for _, path := range paths {
@@ -81,11 +81,17 @@ func (w *world) try(p *catalog.Package) Outcome {
 	return w.tester.Try(ctx, []Move{{"p", before, w.table}})[0]
 }
 
-func (w *world) Redirects(context.Context, report.Query, int) ([]report.Redirect, error) {
+func (w *world) reports() *report.Client {
+	return report.New(nil).
+		Override(report.RedirectsKind, w.readRedirects).
+		Override(report.FailuresKind, w.readFailures)
+}
+
+func (w *world) readRedirects(context.Context, report.Query, report.LimitArgs) ([]report.Redirect, error) {
 	return w.downloads, w.queryErr
 }
 
-func (w *world) Failures(context.Context, report.Query, int) ([]report.Failure, error) {
+func (w *world) readFailures(context.Context, report.Query, report.LimitArgs) ([]report.Failure, error) {
 	return w.failures, nil
 }
 

@@ -17,7 +17,6 @@ import (
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/explain"
-	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/trust"
 	"github.com/tallygate/tallygate/routing/address"
@@ -44,7 +43,7 @@ type Options struct {
 	// nil function means never paused.
 	Paused func() bool
 
-	Reports  Reports
+	Reports  *report.Client
 	Releases *releases.Lists       // nil: none are read
 	Counters publiccounts.Counters // for summaries; nil: none
 
@@ -73,15 +72,6 @@ type Options struct {
 type Sealer interface {
 	Seal(view *catalog.View, name string, plain []byte) (sealed []byte, err error)
 	Open(view *catalog.View, name string, sealed []byte) (plain []byte, err error)
-}
-
-// Reports returns statistics. See [report.Reader].
-type Reports interface {
-	trend.Reports
-	Totals(ctx context.Context, q report.Query) (report.Totals, error)
-	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
-	Changes(ctx context.Context, q report.Query, from, to time.Time, by []report.Dimension, limit int) (map[report.Dimension]report.Changes, error)
-	Breakdown(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Part, error)
 }
 
 // FailuresOf returns the origins that fail for an owner's packages, or only for one of them.

@@ -11,14 +11,11 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// withLists replaces the lists of a world. Each value has 7 downloads.
-type withLists struct {
-	*world
-	values map[report.Dimension][]string
-}
+// lists has the values of dimensions. Each value has 7 downloads.
+type lists map[report.Dimension][]string
 
-func (w withLists) Top(_ context.Context, _ report.Query, by report.Dimension, _ int) (rows []report.Row, _ error) {
-	for _, value := range w.values[by] {
+func (l lists) readTop(_ context.Context, _ report.Query, args report.ListArgs) (rows []report.Row, _ error) {
+	for _, value := range l[args.By] {
 		rows = append(rows, report.Row{Key: value, Label: value, Count: 7})
 	}
 	return rows, nil
@@ -37,9 +34,9 @@ func TestTheSummaryOfOnePackageHasVersionsAndPlatforms(t *testing.T) {
 				w.must(catalog.Op{Package: &catalog.Package{ID: name, Owner: "acme", Name: name, Type: catalog.File}})
 			}
 			s := w.node()
-			s.opts.Reports = withLists{w, map[report.Dimension][]string{
+			s.opts.Reports = w.reports().Override(report.TopKind, lists{
 				report.ByPackage: strings.Fields(tt.counted), report.ByVersion: {"2.1"}, report.ByPlatform: {tt.platform},
-			}}
+			}.readTop)
 
 			m, err := s.summary(t.Context(), subject{name: "acme", owner: "acme"}, lastWeek(w.now))
 			require.NoError(t, err)

@@ -13,10 +13,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// nothingCounted is a world whose gateway has no downloads.
-type nothingCounted struct{ *world }
-
-func (nothingCounted) Totals(context.Context, report.Query) (report.Totals, error) {
+// nothingCounted returns the totals of a gateway without downloads.
+func nothingCounted(context.Context, report.Query, report.NoArgs) (report.Totals, error) {
 	return report.Totals{}, nil
 }
 
@@ -31,7 +29,7 @@ func TestASummaryHasALineForEachSource(t *testing.T) {
 	}
 
 	s := w.node()
-	s.opts.Reports = nothingCounted{w}
+	s.opts.Reports = w.reports().Override(report.TotalsKind, nothingCounted)
 	s.opts.Counters = func(p *catalog.Package) (list []publiccounts.Counter) {
 		for _, source := range publiccounts.Sources(p) {
 			list = append(list, publiccounts.Counter{Source: source, History: histories[source.Key]})

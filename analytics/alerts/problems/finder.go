@@ -40,7 +40,7 @@ type Options struct {
 	View         func() *catalog.View
 	Cluster      func(ctx context.Context) Cluster                     // asks all nodes
 	Reaches      func(ctx context.Context, nodeID, origin string) bool // makes a node send a request to the origin
-	Reports      Reports
+	Reports      *report.Client
 	Domain       func(*catalog.View, *catalog.Domain) domains.Status
 	Certificates func() CertificateState
 	Releases     *releases.Lists
@@ -50,14 +50,6 @@ type Options struct {
 
 	Logger *slog.Logger
 	Now    func() time.Time // nil: time.Now
-}
-
-// Reports returns statistics. See [report.Reader].
-type Reports interface {
-	Failures(ctx context.Context, q report.Query, limit int) ([]report.Failure, error)
-	Redirects(ctx context.Context, q report.Query, limit int) ([]report.Redirect, error)
-	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
-	Totals(ctx context.Context, q report.Query) (report.Totals, error)
 }
 
 // Finder finds problems. It is safe for concurrent use.

@@ -82,28 +82,36 @@ func (w *world) apply(ago time.Duration, ops ...catalog.Op) {
 	require.NoError(w.t, result.Err())
 }
 
-func (w *world) Failures(_ context.Context, q report.Query, limit int) ([]report.Failure, error) {
+func (w *world) reports() *report.Client {
+	return report.New(nil).
+		Override(report.FailuresKind, w.readFailures).
+		Override(report.RedirectsKind, w.readRedirects).
+		Override(report.TopKind, w.readTop).
+		Override(report.TotalsKind, w.readTotals)
+}
+
+func (w *world) readFailures(_ context.Context, q report.Query, args report.LimitArgs) ([]report.Failure, error) {
 	for i := range w.failures {
 		w.failures[i].Last = cmp.Or(w.failures[i].Last, now)
 	}
 	list := slices.DeleteFunc(slices.Clone(w.failures), func(f report.Failure) bool {
 		return q.Owner != "" && w.store.View().Package(f.PackageID).Owner != q.Owner
 	})
-	return list[:min(len(list), limit)], w.err
+	return list[:min(len(list), args.Limit)], w.err
 }
 
-func (w *world) Redirects(context.Context, report.Query, int) ([]report.Redirect, error) {
+func (w *world) readRedirects(context.Context, report.Query, report.LimitArgs) ([]report.Redirect, error) {
 	return w.redirects, w.err
 }
 
-func (w *world) Top(_ context.Context, q report.Query, _ report.Dimension, _ int) ([]report.Row, error) {
+func (w *world) readTop(_ context.Context, q report.Query, _ report.ListArgs) ([]report.Row, error) {
 	if q.To.Sub(q.From) != 7*day {
 		w.t.Errorf("downloads are read for %s, want 7 days", q.To.Sub(q.From))
 	}
 	return w.downloads, w.err
 }
 
-func (w *world) Totals(_ context.Context, q report.Query) (report.Totals, error) {
+func (w *world) readTotals(_ context.Context, q report.Query, _ report.NoArgs) (report.Totals, error) {
 	const query = "companies must be counted for the vulnerable downloads of acme/server"
 	assert.Equal(w.t, "acme", q.Owner, query)
 	assert.Equal(w.t, "server", q.PackageID, query)
@@ -117,7 +125,7 @@ func (w *world) Totals(_ context.Context, q report.Query) (report.Totals, error)
 
 func (w *world) finder() *Finder {
 	f := New(Options{
-		View: w.store.View, Reports: w,
+		View: w.store.View, Reports: w.reports(),
 		Domain: func(view *catalog.View, d *catalog.Domain) domains.Status {
 			return *cmp.Or(w.domain, new(domains.New(domains.Options{View: w.store.View, Base: "gate.test"}).Status(view, d)))
 		},

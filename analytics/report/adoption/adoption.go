@@ -18,11 +18,6 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
-// Reports returns statistics. See [report.Reader].
-type Reports interface {
-	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
-}
-
 const (
 	week = 7 // days
 	year = 52 * week
@@ -40,7 +35,7 @@ func isStable(r withdraw.Release) bool {
 
 // Spread returns a sentence about how fast the newest minor version is adopted, or "". It compares that version's share at the end of
 // the query's period with the previous version's share at the same age. The releases must be sorted with the highest version first.
-func Spread(ctx context.Context, reports Reports, p *catalog.Package, q report.Query, listed []withdraw.Release, now time.Time) (string, error) {
+func Spread(ctx context.Context, reports *report.Client, p *catalog.Package, q report.Query, listed []withdraw.Release, now time.Time) (string, error) {
 	q.To = LastWeek(q.Period(), now).To
 	q.From = report.DaysAfter(q.To, -year)
 	q.Zone = time.UTC
@@ -56,7 +51,7 @@ func Spread(ctx context.Context, reports Reports, p *catalog.Package, q report.Q
 }
 
 // minorSeries returns the daily downloads by minor version. An image can have several series with the same key.
-func minorSeries(ctx context.Context, reports Reports, p *catalog.Package, q report.Query) ([]report.ValueSeries, error) {
+func minorSeries(ctx context.Context, reports *report.Client, p *catalog.Package, q report.Query) ([]report.ValueSeries, error) {
 	if p.Type != catalog.Docker {
 		return reports.Stack(ctx, q, report.Day, report.ByMinorVersion, maxVersions)
 	}

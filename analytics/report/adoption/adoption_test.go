@@ -19,7 +19,11 @@ var now = time.Date(2026, 11, 24, 15, 0, 0, 0, time.UTC)
 // takeover has 100 downloads a day. 2.3 came out 100 days ago, 2.4 came out 28 days ago, and they took these at once.
 type takeover [2]int64
 
-func (t takeover) Stack(context.Context, report.Query, report.Bucket, report.Dimension, int) ([]report.ValueSeries, error) {
+func (t takeover) reports() *report.Client {
+	return report.New(nil).Override(report.StackKind, t.readStack)
+}
+
+func (t takeover) readStack(context.Context, report.Query, report.StackArgs) ([]report.ValueSeries, error) {
 	list := []report.ValueSeries{{Key: "2.2"}, {Key: "2.3"}, {Key: "2.4"}}
 	for ago := year; ago > 0; ago-- {
 		counts := []int64{100, 0, 0}
@@ -64,7 +68,7 @@ func TestSpread(t *testing.T) {
 		"a prerelease":                      {takeover{30, 66}, []withdraw.Release{{Version: "2.4.0", Pre: true}, released("2.3.0", 200)}, ""},
 		"no version number":                 {takeover{30, 66}, []withdraw.Release{{Version: "nightly"}}, ""},
 	} {
-		got, err := Spread(t.Context(), tt.counts, &catalog.Package{Type: catalog.File}, q, tt.listed, now)
+		got, err := Spread(t.Context(), tt.counts.reports(), &catalog.Package{Type: catalog.File}, q, tt.listed, now)
 		require.NoError(t, err, name)
 		assert.Equal(t, tt.want, got, name)
 	}

@@ -12,11 +12,6 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/withdraw"
 )
 
-// Lists returns the most frequent values of a dimension. See [report.Reader].
-type Lists interface {
-	Top(ctx context.Context, q report.Query, by report.Dimension, limit int) ([]report.Row, error)
-}
-
 // maxRecorded is the number of versions whose downloads count toward shares.
 const maxRecorded = 1000
 
@@ -38,11 +33,11 @@ func LastWeek(period report.Span, now time.Time) report.Span {
 
 // ReadShares returns each version's share in the same seven days that [Spread] looks at, with the query's filters. If those days
 // have no downloads and the period includes today, as on a project's first day, the seven days end with today.
-func ReadShares(ctx context.Context, lists Lists, p *catalog.Package, q report.Query, now time.Time) (Shares, error) {
+func ReadShares(ctx context.Context, reports *report.Client, p *catalog.Package, q report.Query, now time.Time) (Shares, error) {
 	read := func(days report.Span) (Shares, error) {
 		q := q
 		q.From, q.To, q.Zone = days.From, days.To, time.UTC
-		rows, err := lists.Top(ctx, q, report.ReleaseDimension(p), maxRecorded)
+		rows, err := reports.Top(ctx, q, report.ReleaseDimension(p), maxRecorded)
 
 		s := Shares{Days: days, Dates: display.Dates(days.From, days.To), IsCurrent: !days.To.Before(report.DaysAfter(now.UTC(), 0)), versions: rows}
 		for _, row := range rows {

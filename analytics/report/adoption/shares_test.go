@@ -18,7 +18,11 @@ func march(day int) time.Time { return time.Date(2026, time.March, day, 0, 0, 0,
 // oneADay has the version of the only download on some days of March.
 type oneADay map[int]string
 
-func (d oneADay) Top(_ context.Context, q report.Query, _ report.Dimension, _ int) (rows []report.Row, _ error) {
+func (d oneADay) reports() *report.Client {
+	return report.New(nil).Override(report.TopKind, d.readTop)
+}
+
+func (d oneADay) readTop(_ context.Context, q report.Query, _ report.ListArgs) (rows []report.Row, _ error) {
 	for day, version := range d {
 		if q.Period().Contains(march(day)) {
 			rows = append(rows, report.Row{Key: version, Count: 1})
@@ -46,7 +50,7 @@ func TestSharesCoverSevenDays(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			q := report.Query{From: march(tt.from), To: march(tt.to)}
-			s, err := ReadShares(t.Context(), tt.downloads, &catalog.Package{Type: catalog.File}, q, march(30).Add(9*time.Hour))
+			s, err := ReadShares(t.Context(), tt.downloads.reports(), &catalog.Package{Type: catalog.File}, q, march(30).Add(9*time.Hour))
 			require.NoError(t, err)
 
 			share := s.Percent(withdraw.NewRows(&catalog.Package{Type: catalog.File}, nil), "2.0.1")

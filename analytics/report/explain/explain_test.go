@@ -273,20 +273,27 @@ type reports struct {
 	versions map[string]int
 }
 
-func (reports) Totals(context.Context, report.Query) (report.Totals, error) {
+func (r reports) client() *report.Client {
+	return report.New(nil).
+		Override(report.TotalsKind, r.readTotals).
+		Override(report.DaysKind, r.readDays).
+		Override(report.StackKind, r.readStack)
+}
+
+func (reports) readTotals(context.Context, report.Query, report.NoArgs) (report.Totals, error) {
 	return report.Totals{}, errors.New("the days explain these changes")
 }
 
-func (r reports) Days(_ context.Context, q report.Query, _, _ report.Span, by []report.Dimension) (list []report.Daily, _ error) {
+func (r reports) readDays(_ context.Context, q report.Query, args report.DaysArgs) (list []report.Daily, _ error) {
 	for _, s := range r.Series {
-		if slices.Contains(by, s.Dimension) {
+		if slices.Contains(args.By, s.Dimension) {
 			list = append(list, report.Daily{Dimension: s.Dimension, Key: s.Key, Sender: s.Sender, Counts: s.Counts[q.From.Sub(first)/(24*time.Hour):]})
 		}
 	}
 	return list, nil
 }
 
-func (r reports) Stack(_ context.Context, q report.Query, _ report.Bucket, _ report.Dimension, _ int) (list []report.ValueSeries, _ error) {
+func (r reports) readStack(_ context.Context, q report.Query, _ report.StackArgs) (list []report.ValueSeries, _ error) {
 	for version, day := range r.versions {
 		if q.PackageID == "lark" && q.Filters == nil {
 			var s report.ValueSeries
@@ -315,7 +322,7 @@ func TestReaderNamesReleases(t *testing.T) {
 		"one of two packages":   {reports{two, map[string]int{"2.3.0": 0, "2.4.0": release}}, nil, "of LARK fell by 72% when 2.4.0 came out on 24 Nov."},
 	} {
 		r := explain.Reader{
-			Reports: c.reports, By: explain.Dimensions(), Name: func(_ report.Dimension, key string) string { return strings.ToUpper(key) },
+			Reports: c.reports.client(), By: explain.Dimensions(), Name: func(_ report.Dimension, key string) string { return strings.ToUpper(key) },
 			Listed: func(context.Context, string) []explain.Release { return c.listed },
 		}
 		q := report.Query{From: one.Period.From, To: one.Period.To, Filters: []report.Filter{{Dimension: report.ByArch}}}

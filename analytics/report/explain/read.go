@@ -11,16 +11,9 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
-// Reports returns counts. See [report.Reader].
-type Reports interface {
-	Totals(ctx context.Context, q report.Query) (report.Totals, error)
-	Days(ctx context.Context, q report.Query, before, period report.Span, by []report.Dimension) ([]report.Daily, error)
-	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
-}
-
 // Reader explains changes with the counts of a store.
 type Reader struct {
-	Reports Reports
+	Reports *report.Client
 
 	// By is the subset of [Dimensions] in which a cause may be named.
 	By []report.Dimension
@@ -69,7 +62,7 @@ func (r Reader) Explain(ctx context.Context, q report.Query, c trend.Comparison,
 }
 
 // byDays explains the change between periods of whole days. It runs one report, and a second one if a package's downloads made a
-// step and its releases have no dates. The result is zero if the days can't be counted: see [report.Reader.Days].
+// step and its releases have no dates. The result is zero if the days can't be counted: see [report.Client.Days].
 func (r Reader) byDays(ctx context.Context, q report.Query, c trend.Comparison, than PeriodName) (Result, error) {
 	before := c.Earlier
 	in := Input{

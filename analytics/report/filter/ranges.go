@@ -103,14 +103,9 @@ func (e UnknownTagError) Error() string {
 	return fmt.Sprintf("no version is named %.60q; for a range, write %s", string(e), tagOfLine.ReplaceAllString(string(e), "$1.*"))
 }
 
-// Versions lists recorded versions. See [report.Reader.Versions].
-type Versions interface {
-	Versions(ctx context.Context, q report.Query) ([]string, error)
-}
-
 // ReadRanges resolves the ranges in a query's filters. If there are no ranges, it reads nothing. It returns an [UnknownTagError]
 // for a version such as 1.x that was never recorded.
-func ReadRanges(ctx context.Context, reports Versions, q report.Query) (Ranges, error) {
+func ReadRanges(ctx context.Context, reports *report.Client, q report.Query) (Ranges, error) {
 	ranges := Ranges{}
 	for _, f := range q.Filters {
 		for _, text := range f.Values {

@@ -13,7 +13,11 @@ import (
 
 type recordedVersions string
 
-func (r recordedVersions) Versions(context.Context, report.Query) ([]string, error) {
+func (r recordedVersions) reports() *report.Client {
+	return report.New(nil).Override(report.VersionsKind, r.readVersions)
+}
+
+func (r recordedVersions) readVersions(context.Context, report.Query, report.NoArgs) ([]string, error) {
 	return strings.Fields(string(r)), nil
 }
 
@@ -32,7 +36,7 @@ func TestRangesSelectRecordedVersions(t *testing.T) {
 	} {
 		filters, err := Reader{}.Terms([]string{term})
 		require.NoError(t, err)
-		ranges, err := ReadRanges(t.Context(), recorded, report.Query{Filters: filters})
+		ranges, err := ReadRanges(t.Context(), recorded.reports(), report.Query{Filters: filters})
 		require.NoError(t, err, term)
 
 		got := strings.Join(ranges.Apply(filters)[0].Values[1:], " ")
@@ -62,7 +66,7 @@ func TestRangesAreNotStored(t *testing.T) {
 
 func TestRangesChangeNeitherEachOtherNorTheQuery(t *testing.T) {
 	filters := []report.Filter{{Dimension: report.ByVersion, Values: []string{"1.*", "3.*"}}}
-	ranges, err := ReadRanges(t.Context(), recordedVersions("1.0 2.0 3.0"), report.Query{Filters: filters})
+	ranges, err := ReadRanges(t.Context(), recordedVersions("1.0 2.0 3.0").reports(), report.Query{Filters: filters})
 	require.NoError(t, err)
 
 	if got := strings.Join(ranges.Apply(filters)[0].Values, " "); got != "1.* 3.* 1.0 3.0" {

@@ -22,13 +22,6 @@ import (
 	"github.com/tallygate/tallygate/routing/releases/versioning"
 )
 
-// Reports returns statistics. See [report.Reader].
-type Reports interface {
-	Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error)
-	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
-	Pairs(ctx context.Context, q report.Query, by [2]report.Dimension, limit int) ([]report.Pair, error)
-}
-
 // Row is a package with its counts.
 type Row struct {
 	Package       *catalog.Package
@@ -46,7 +39,7 @@ type Row struct {
 
 // Reader reads the counts of packages.
 type Reader struct {
-	Reports Reports
+	Reports *report.Client
 	Lists   *releases.Lists // may be nil
 	Query   report.Query    // its measure must be additive
 	Now     time.Time
@@ -306,7 +299,7 @@ func matchesWord(p *catalog.Package, word string) bool {
 
 // Busiest returns the owner with the most downloads in the last four weeks. If there are no downloads or no statistics, it
 // returns the first owner that has packages, or else owners[0].
-func Busiest(ctx context.Context, reports Reports, cat *catalog.View, owners []string, now time.Time) string {
+func Busiest(ctx context.Context, reports *report.Client, cat *catalog.View, owners []string, now time.Time) string {
 	best := owners[0]
 	most := int64(-1)
 	for _, owner := range owners {

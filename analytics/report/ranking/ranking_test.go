@@ -107,13 +107,10 @@ func TestTrendLinesHaveOnlyWholeWeeks(t *testing.T) {
 }
 
 // monthly has the counts of owners by month.
-type monthly struct {
-	Reports
-	counts map[string][]int64
-}
+type monthly map[string][]int64
 
-func (m monthly) Series(_ context.Context, q report.Query, _ report.Bucket) (points []report.Point, _ error) {
-	for _, n := range m.counts[q.Owner] {
+func (m monthly) readSeries(_ context.Context, q report.Query, _ report.StepArgs) (points []report.Point, _ error) {
+	for _, n := range m[q.Owner] {
 		points = append(points, report.Point{Count: n})
 	}
 	return points, nil
@@ -134,7 +131,7 @@ func TestBusiest(t *testing.T) {
 			t.Errorf("of %s: %s, want %s", owners, got, want)
 		}
 	}
-	if got := Busiest(t.Context(), monthly{counts: map[string][]int64{"acme": {2, 3}, "orbit": {0, 4}}}, objects.View(), []string{"orbit", "acme"}, now); got != "acme" {
+	if got := Busiest(t.Context(), report.New(nil).Override(report.SeriesKind, monthly{"acme": {2, 3}, "orbit": {0, 4}}.readSeries), objects.View(), []string{"orbit", "acme"}, now); got != "acme" {
 		t.Errorf("over two months: %s, want acme", got)
 	}
 }

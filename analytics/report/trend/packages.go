@@ -10,13 +10,8 @@ import (
 // MaxPackages is the number of packages whose counts are read. Any further packages appear to have a count of zero.
 const MaxPackages = 10_000
 
-// StackReader returns counts over time, by value. See [report.Reader].
-type StackReader interface {
-	Stack(ctx context.Context, q report.Query, step report.Bucket, by report.Dimension, limit int) ([]report.ValueSeries, error)
-}
-
 // ByPackage returns the counts of a query by the ID of their package.
-func ByPackage(ctx context.Context, reports StackReader, q report.Query) (map[string]int64, error) {
+func ByPackage(ctx context.Context, reports *report.Client, q report.Query) (map[string]int64, error) {
 	q.Zone = time.UTC // only the sum matters, and daily totals are in UTC
 	series, err := reports.Stack(ctx, q, report.Month, report.ByPackage, MaxPackages)
 
@@ -37,7 +32,7 @@ type Packages struct {
 }
 
 // Packages returns the comparison for the packages of a query.
-func (c Comparison) Packages(ctx context.Context, reports StackReader, q report.Query) (p Packages, err error) {
+func (c Comparison) Packages(ctx context.Context, reports *report.Client, q report.Query) (p Packages, err error) {
 	if !c.OK() {
 		return p, nil
 	}

@@ -125,19 +125,14 @@ func MonthsBefore(p report.Span, n int) report.Span {
 	return report.Span{From: month(p.From, n), To: timex.Earliest(end, month(p.To, n-1))}
 }
 
-// SeriesReader returns counts over time. See [report.Reader].
-type SeriesReader interface {
-	Series(ctx context.Context, q report.Query, step report.Bucket) ([]report.Point, error)
-}
-
 // CountedBefore reports whether a query's owner or package has any count before its period, regardless of filters on anything but
 // packages. If not, counting may have begun in the period, and a comparison with that period would show growth that never happened.
-func CountedBefore(ctx context.Context, reports SeriesReader, q report.Query) (bool, error) {
+func CountedBefore(ctx context.Context, reports *report.Client, q report.Query) (bool, error) {
 	return hasCountsBefore(ctx, reports, q, report.Downloads, report.Views, report.Events)
 }
 
 // hasCountsBefore is [CountedBefore] for some measures.
-func hasCountsBefore(ctx context.Context, reports SeriesReader, q report.Query, measures ...report.Measure) (bool, error) {
+func hasCountsBefore(ctx context.Context, reports *report.Client, q report.Query, measures ...report.Measure) (bool, error) {
 	q = q.OfPackages().During(report.Span{To: q.From})
 	q.Zone = time.UTC // lets reports use daily totals
 

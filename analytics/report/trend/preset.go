@@ -109,7 +109,7 @@ func MonthsAfter(t time.Time, n int) time.Time {
 }
 
 // FirstMonth returns the start of the month (UTC) of a query's first download, regardless of its period and filters, or zero.
-func FirstMonth(ctx context.Context, reports SeriesReader, q report.Query) (time.Time, error) {
+func FirstMonth(ctx context.Context, reports *report.Client, q report.Query) (time.Time, error) {
 	ever := q
 	ever.From, ever.Zone, ever.Filters, ever.Measure = time.Time{}, time.UTC, nil, report.Downloads
 	points, err := reports.Series(ctx, ever, report.Month)

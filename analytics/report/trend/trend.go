@@ -15,16 +15,9 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
-// Reports returns statistics. See [report.Reader].
-type Reports interface {
-	SeriesReader
-	Installations(ctx context.Context, q report.Query, step report.Bucket) (report.Installations, error)
-	Companies(ctx context.Context, q report.Query, list report.CompanyList) (report.Companies, error)
-}
-
 // Reader compares periods with the counts of a store.
 type Reader struct {
-	Reports Reports
+	Reports *report.Client
 	Now     time.Time
 
 	// CountedBefore replaces the function of that name, for callers that remember its answers. It may be nil.

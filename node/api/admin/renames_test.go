@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"net/http"
 	"testing"
 	"time"
@@ -15,25 +14,6 @@ import (
 	"github.com/tallygate/tallygate/node/api"
 )
 
-// noStatistics are the lookups of a cluster without an analytics node.
-type noStatistics struct{ report.Lookups }
-
-func (noStatistics) NetworkOwners(context.Context, []uint32) (map[uint32][]string, error) {
-	return nil, report.ErrDisabled
-}
-
-func (noStatistics) Networks(context.Context, report.Query, int) ([]report.Network, error) {
-	return nil, report.ErrDisabled
-}
-
-func (noStatistics) Latest(context.Context, report.Query, int) ([]report.Latest, error) {
-	return nil, report.ErrDisabled
-}
-
-func (noStatistics) Totals(context.Context, report.Query) (report.Totals, error) {
-	return report.Totals{}, report.ErrDisabled
-}
-
 func TestEveryEntranceFollowsARenamedCompany(t *testing.T) {
 	const keys = `"asn":64500,"network_type":"business","company":"Nova"`
 	for name, tt := range map[string]struct{ method, path, body string }{
@@ -42,7 +22,7 @@ func TestEveryEntranceFollowsARenamedCompany(t *testing.T) {
 		"file":    {"POST", "/v1/apply", `{"networks":[{` + keys + `}]}`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFixture(t, func(o *api.Options) { o.Lookups = noStatistics{} })
+			f := newFixture(t, func(o *api.Options) { o.Lookups = report.New(nil) }) // no node has statistics
 			c := f.api.opts.Catalog
 			result, err := c.Propose(t.Context(), catalog.NewCommand(time.Now(), access.Local.Actor(""),
 				catalog.Op{Organization: &catalog.Organization{ID: "acme", Name: "acme"}},

@@ -47,7 +47,7 @@ type Options struct {
 	// It may be nil.
 	Expired func(time.Time) bool
 
-	// Backlog is [report.Reader.Backlog], which names the first day whose events are kept. It may be nil.
+	// Backlog is [report.Client.Backlog], which names the first day whose events are kept. It may be nil.
 	Backlog func(context.Context, report.Query) (report.Backlog, error)
 
 	// SealedMonths returns the months, such as 2026-03, that the archive of any node has sealed. It may be nil.

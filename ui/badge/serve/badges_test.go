@@ -88,12 +88,18 @@ func (r *fakeReports) query(ctx context.Context, q report.Query) error {
 	return r.err
 }
 
-func (r *fakeReports) Totals(ctx context.Context, q report.Query) (report.Totals, error) {
+func (r *fakeReports) client() *report.Client {
+	return report.New(nil).
+		Override(report.TotalsKind, r.readTotals).
+		Override(report.SeriesKind, r.readSeries)
+}
+
+func (r *fakeReports) readTotals(ctx context.Context, q report.Query, _ report.NoArgs) (report.Totals, error) {
 	err := r.query(ctx, q)
 	return report.Totals{Companies: r.companies, Downloads: -1}, err
 }
 
-func (r *fakeReports) Series(ctx context.Context, q report.Query, _ report.Bucket) (list []report.Point, err error) {
+func (r *fakeReports) readSeries(ctx context.Context, q report.Query, _ report.StepArgs) (list []report.Point, err error) {
 	if q.Measure == report.Events { // queried after the downloads
 		return []report.Point{{Count: r.events}}, nil
 	}
@@ -200,7 +206,7 @@ func TestBadgeURLs(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				_, h, stop := start(t, Options{Reports: &fakeReports{downloads: []int64{1000, 0, 234}, companies: 7}})
+				_, h, stop := start(t, Options{Reports: (&fakeReports{downloads: []int64{1000, 0, 234}, companies: 7}).client()})
 				defer stop()
 				r := get(h, c.url)
 				assert.Equal(t, c.status, r.StatusCode, "status")
@@ -216,7 +222,7 @@ func TestBadgeURLs(t *testing.T) {
 
 func TestUnsupportedMethods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, h, stop := start(t, Options{Reports: &fakeReports{}})
+		_, h, stop := start(t, Options{Reports: new(fakeReports).client()})
 		defer stop()
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/package/installs-badge/p1", nil))
@@ -239,7 +245,7 @@ func TestParametersOfShieldsIO(t *testing.T) {
 		"color=critical&label-color=abc&labelColor=red&logo=docker&logo-color=gold&logoColor=red&style=plastic",
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			_, h, stop := start(t, Options{Reports: &fakeReports{downloads: []int64{5}}})
+			_, h, stop := start(t, Options{Reports: (&fakeReports{downloads: []int64{5}}).client()})
 			defer stop()
 			if got := body(t, get(h, "/package/installs-badge/p1?"+query)); got != want {
 				t.Errorf("%s:\n got %s\nwant %s", query, got, want)
@@ -250,7 +256,7 @@ func TestParametersOfShieldsIO(t *testing.T) {
 
 func TestInvalidParametersAreIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, h, stop := start(t, Options{Reports: &fakeReports{}})
+		_, h, stop := start(t, Options{Reports: new(fakeReports).client()})
 		defer stop()
 		plain := body(t, get(h, "/package/installs-badge/p1"))
 		for _, query := range []string{
@@ -266,7 +272,7 @@ func TestInvalidParametersAreIgnored(t *testing.T) {
 func TestCacheHeaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reports := &fakeReports{downloads: []int64{5}}
-		_, h, stop := start(t, Options{Reports: reports})
+		_, h, stop := start(t, Options{Reports: reports.client()})
 		defer stop()
 		const url = "/package/installs-badge/p1"
 		first := get(h, url)
@@ -305,7 +311,7 @@ func TestCacheHeaders(t *testing.T) {
 
 func TestSecurityHeaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, h, stop := start(t, Options{Reports: &fakeReports{}})
+		_, h, stop := start(t, Options{Reports: new(fakeReports).client()})
 		defer stop()
 		for _, url := range []string{"/package/installs-badge/p1", "/package/installs-badge/nope"} {
 			header := get(h, url).Header
@@ -318,7 +324,7 @@ func TestSecurityHeaders(t *testing.T) {
 func TestCompanyBadgeCountsThePreviousMonth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reports := &fakeReports{companies: 7}
-		_, h, stop := start(t, Options{Reports: reports})
+		_, h, stop := start(t, Options{Reports: reports.client()})
 		defer stop()
 		get(h, "/package/company-badge/p1") // synctest's clock begins on 2000-01-01
 		queries := reports.queries()
@@ -339,7 +345,7 @@ func TestCompanyBadgeCountsThePreviousMonth(t *testing.T) {
 
 func TestDownloadBadgeIncludesEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, h, stop := start(t, Options{Reports: &fakeReports{downloads: []int64{1, 2}, events: 4}})
+		_, h, stop := start(t, Options{Reports: (&fakeReports{downloads: []int64{1, 2}, events: 4}).client()})
 		defer stop()
 		if got := title(t, get(h, "/package/installs-badge/p3")); got != "downloads: 7" {
 			t.Errorf("badge text %q, want \"downloads: 7\"", got)
@@ -352,7 +358,7 @@ func TestDownloadsByPeopleOrAutomation(t *testing.T) {
 	for _, round := range []string{"counted", "read from the file"} {
 		synctest.Test(t, func(t *testing.T) {
 			reports := &fakeReports{downloads: []int64{5}, companies: 2}
-			_, h, stop := start(t, Options{Reports: reports, File: file})
+			_, h, stop := start(t, Options{Reports: reports.client(), File: file})
 			defer stop()
 			for _, c := range []struct{ url, says, sender string }{
 				{"/package/installs-badge/p1?sender=person", "downloads by people: 5", "person"},
@@ -396,7 +402,7 @@ func TestOldCountsAreRefreshed(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				reports := &fakeReports{}
-				_, h, stop := start(t, Options{Reports: reports})
+				_, h, stop := start(t, Options{Reports: reports.client()})
 				defer stop()
 				get(h, c.url)
 				time.Sleep(c.wait)
@@ -431,7 +437,7 @@ func TestLastCountIsShownWithoutAnalytics(t *testing.T) {
 	reports := &fakeReports{downloads: []int64{42}}
 	away := func(r *fakeReports) { r.err = errors.New("away") }
 	synctest.Test(t, func(t *testing.T) {
-		b, h, stop := start(t, Options{Reports: reports, File: file})
+		b, h, stop := start(t, Options{Reports: reports.client(), File: file})
 		get(h, "/package/installs-badge/p1")
 		reports.set(away)
 		for range 3 {
@@ -447,7 +453,7 @@ func TestLastCountIsShownWithoutAnalytics(t *testing.T) {
 		stop()
 	})
 	synctest.Test(t, func(t *testing.T) {
-		_, h, stop := start(t, Options{Reports: reports, File: file})
+		_, h, stop := start(t, Options{Reports: reports.client(), File: file})
 		defer stop()
 		r := get(h, "/package/installs-badge/p1")
 		assert.Equal(t, "downloads: 42", title(t, r), "badge text after a restart")
@@ -464,7 +470,7 @@ func TestIncompleteCountsHaveAPlusSign(t *testing.T) {
 	reports, partial := &fakeReports{downloads: []int64{42}}, atomic.Bool{}
 	partial.Store(true)
 	synctest.Test(t, func(t *testing.T) {
-		_, h, stop := start(t, Options{Reports: reports, Partial: partial.Load})
+		_, h, stop := start(t, Options{Reports: reports.client(), Partial: partial.Load})
 		defer stop()
 		expect := func(want string) {
 			t.Helper()
@@ -492,7 +498,7 @@ func TestIncompleteCountsHaveAPlusSign(t *testing.T) {
 func TestFailedQueriesAreRepeatedLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reports := &fakeReports{err: errors.New("away")}
-		_, h, stop := start(t, Options{Reports: reports})
+		_, h, stop := start(t, Options{Reports: reports.client()})
 		defer stop()
 		for range 29 {
 			get(h, "/package/installs-badge/p1")
@@ -514,7 +520,7 @@ func TestFailedQueriesAreRepeatedLater(t *testing.T) {
 func TestConcurrentRequestsShareAQuery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reports := &fakeReports{downloads: []int64{3}, block: make(chan struct{})}
-		_, h, stop := start(t, Options{Reports: reports, FirstWait: time.Hour})
+		_, h, stop := start(t, Options{Reports: reports.client(), FirstWait: time.Hour})
 		defer stop()
 		var wg sync.WaitGroup
 		for range maxFirst {
@@ -539,7 +545,7 @@ func TestConcurrentRequestsShareAQuery(t *testing.T) {
 func TestRequestsDoNotWaitForSlowAnalytics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reports := &fakeReports{block: make(chan struct{})}
-		_, h, stop := start(t, Options{Reports: reports})
+		_, h, stop := start(t, Options{Reports: reports.client()})
 		defer stop()
 		begun := time.Now()
 		if got := title(t, get(h, "/package/installs-badge/p1")); got != "downloads: unknown" {
@@ -565,7 +571,7 @@ func TestRequestsDoNotWaitForSlowAnalytics(t *testing.T) {
 }
 
 func TestFullQueueDropsQueries(t *testing.T) {
-	b := stopped(t, Options{Reports: &fakeReports{}}) // not running, so the queue stays full
+	b := stopped(t, Options{Reports: new(fakeReports).client()}) // not running, so the queue stays full
 	for range maxWaiting {
 		b.figures.queue <- newFigure(key{})
 	}
@@ -578,7 +584,7 @@ func TestFullQueueDropsQueries(t *testing.T) {
 func TestUnusedCountsAreRemoved(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "badges.json")
 	synctest.Test(t, func(t *testing.T) {
-		b, h, stop := start(t, Options{Reports: &fakeReports{}, File: file})
+		b, h, stop := start(t, Options{Reports: new(fakeReports).client(), File: file})
 		defer stop()
 		get(h, "/package/installs-badge/p1")
 		time.Sleep(20 * 24 * time.Hour)
@@ -595,7 +601,7 @@ func TestUnusedCountsAreRemoved(t *testing.T) {
 }
 
 func TestNumberOfCountsIsLimited(t *testing.T) {
-	b := stopped(t, Options{Reports: &fakeReports{}})
+	b := stopped(t, Options{Reports: new(fakeReports).client()})
 	b.figures.find(key{"p1", installs})
 	b.figures.count.Store(maxFigures)
 	if b.figures.find(key{"p2", installs}) != nil {
@@ -607,7 +613,7 @@ func TestNumberOfCountsIsLimited(t *testing.T) {
 }
 
 func TestCountsCanBeRefreshedAfterAPanic(t *testing.T) {
-	b := stopped(t, Options{Reports: panickingReports{}})
+	b := stopped(t, Options{Reports: report.NewClient(panickingReports)})
 	fig := b.figures.find(key{"p1", installs})
 	b.figures.ask(fig, time.Now())
 	func() {
@@ -624,23 +630,19 @@ func TestCountsCanBeRefreshedAfterAPanic(t *testing.T) {
 	}
 }
 
-type panickingReports struct{}
-
-func (panickingReports) Totals(context.Context, report.Query) (report.Totals, error) { panic("broken") }
-
-func (panickingReports) Series(context.Context, report.Query, report.Bucket) ([]report.Point, error) {
+func panickingReports(context.Context, report.Request) (any, error) {
 	panic("broken")
 }
 
 func TestNewChecksOptions(t *testing.T) {
-	if _, err := New(Options{Reports: &fakeReports{}}); err == nil {
+	if _, err := New(Options{Reports: new(fakeReports).client()}); err == nil {
 		t.Error("no error without a catalog")
 	}
 	if _, err := New(Options{Catalog: func() Catalog { return sample }}); err == nil {
 		t.Error("no error without reports")
 	}
 	registry := prometheus.NewRegistry()
-	o := Options{Catalog: func() Catalog { return sample }, Reports: &fakeReports{}, Registerer: registry}
+	o := Options{Catalog: func() Catalog { return sample }, Reports: new(fakeReports).client(), Registerer: registry}
 	_, err := New(o)
 	assert.NoError(t, err)
 	if _, err := New(o); err == nil {
@@ -649,7 +651,7 @@ func TestNewChecksOptions(t *testing.T) {
 }
 
 func FuzzQueries(f *testing.F) {
-	b := stopped(f, Options{Reports: &fakeReports{}})
+	b := stopped(f, Options{Reports: new(fakeReports).client()})
 	b.figures.find(key{"p1", installs}).latest.Store(&reading{Count: 1234, At: time.Now()})
 	h := http.NewServeMux()
 	b.Register(h)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/durable"
 )
 
@@ -62,7 +63,7 @@ func newFigure(k key) *figure { return &figure{key: k, tried: make(chan struct{}
 
 // figures has the numbers of all requested packages.
 type figures struct {
-	reports   Reports
+	reports   *report.Client
 	partial   func() bool
 	file      string
 	firstWait time.Duration

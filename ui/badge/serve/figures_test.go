@@ -22,13 +22,13 @@ func TestInvalidFilesAreReplaced(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "badges.json")
 			require.NoError(t, os.WriteFile(file, []byte(c.content), 0o600))
-			b := stopped(t, Options{Reports: &fakeReports{downloads: []int64{9}}, File: file})
+			b := stopped(t, Options{Reports: (&fakeReports{downloads: []int64{9}}).client(), File: file})
 			if n := b.figures.count.Load(); n != 0 {
 				t.Fatalf("%d counts were read, want 0", n)
 			}
 			b.figures.refresh(t.Context(), b.figures.find(key{"p1", installs}))
 			b.figures.save()
-			next := stopped(t, Options{Reports: &fakeReports{}, File: file})
+			next := stopped(t, Options{Reports: new(fakeReports).client(), File: file})
 			r := next.figures.find(key{"p1", installs}).latest.Load()
 			require.NotNil(t, r, "count after saving and reading")
 			assert.Equal(t, int64(9), r.Count, "count after saving and reading")
@@ -38,7 +38,7 @@ func TestInvalidFilesAreReplaced(t *testing.T) {
 
 func TestFailedSavesAreRepeated(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "missing")
-	b := stopped(t, Options{Reports: &fakeReports{}, File: filepath.Join(dir, "badges.json")})
+	b := stopped(t, Options{Reports: new(fakeReports).client(), File: filepath.Join(dir, "badges.json")})
 	b.figures.refresh(t.Context(), b.figures.find(key{"p1", installs}))
 	b.figures.save()
 	if !b.figures.dirty.Load() {
@@ -54,7 +54,7 @@ func TestFailedSavesAreRepeated(t *testing.T) {
 func TestCountsSurviveACrash(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "badges.json")
 	synctest.Test(t, func(t *testing.T) {
-		b, _, stop := start(t, Options{Reports: &fakeReports{downloads: []int64{42}}, Partial: func() bool { return true }, File: file})
+		b, _, stop := start(t, Options{Reports: (&fakeReports{downloads: []int64{42}}).client(), Partial: func() bool { return true }, File: file})
 		defer stop()
 		asked := time.Now()
 		if got := b.Downloads("p1"); got != "" {
@@ -62,7 +62,7 @@ func TestCountsSurviveACrash(t *testing.T) {
 		}
 		time.Sleep(saveEvery + time.Second)
 
-		next := stopped(t, Options{Reports: &fakeReports{}, File: file})
+		next := stopped(t, Options{Reports: new(fakeReports).client(), File: file})
 		next.figures.sweep() // keeps what was requested lately
 		_, r := next.figures.latest(key{"p1", installs})
 		require.NotNil(t, r, "count after the crash")
@@ -73,7 +73,7 @@ func TestCountsSurviveACrash(t *testing.T) {
 
 func TestQueuedCountsAreNotRemoved(t *testing.T) {
 	now := time.Now()
-	f := stopped(t, Options{Reports: &fakeReports{}, Now: func() time.Time { return now }}).figures
+	f := stopped(t, Options{Reports: new(fakeReports).client(), Now: func() time.Time { return now }}).figures
 	f.latest(key{"p1", installs})
 	now = now.Add(keepUnused + time.Second)
 	if f.sweep(); f.count.Load() != 1 {

@@ -63,7 +63,7 @@ func (k kind) fresh(r *reading, now time.Time) bool {
 }
 
 // count queries the number for a package.
-func (k kind) count(ctx context.Context, reports Reports, packageID string, now time.Time) (int64, error) {
+func (k kind) count(ctx context.Context, reports *report.Client, packageID string, now time.Time) (int64, error) {
 	q := report.Query{PackageID: packageID}
 	if k == companies {
 		q.To = month(now)

@@ -31,7 +31,7 @@ func TestABadgeCanNameASource(t *testing.T) {
 		return list
 	}
 	mux := http.NewServeMux()
-	stopped(t, Options{Reports: new(fakeReports), Counters: counters, Now: func() time.Time { return today.Add(15 * time.Hour) }}).Register(mux)
+	stopped(t, Options{Reports: new(fakeReports).client(), Counters: counters, Now: func() time.Time { return today.Add(15 * time.Hour) }}).Register(mux)
 
 	for _, tt := range []struct {
 		path   string

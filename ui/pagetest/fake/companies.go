@@ -5,11 +5,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
 // Recorded returns the reports of a small store with round figures and a company in each stage.
-var Recorded = sync.OnceValue(func() *Reports { return Record(companyEvents) })
+var Recorded = sync.OnceValue(func() *report.Client { return Record(companyEvents) })
 
 // ManyCompanies is the path of a list of 201 companies.
 const ManyCompanies = "/companies?owner=nova&from=2025-01-01&to=2025-01-31"

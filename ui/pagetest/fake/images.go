@@ -40,8 +40,8 @@ func (f *Images) AskTags(_ context.Context, image *catalog.Image, _ string) ([]s
 	return slices.Sorted(maps.Keys(f.Digests[imagemove.Location(image)])), nil
 }
 
-// Pulled implements imagemoves.Reports.
-func (f *Images) Pulled(_ context.Context, q report.Query, _ int) (map[string][]report.Pulled, error) {
+// readPulled answers [report.Client.Pulled].
+func (f *Images) readPulled(_ context.Context, q report.Query, _ report.LimitArgs) (map[string][]report.Pulled, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.Asked = q

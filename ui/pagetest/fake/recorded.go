@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"reflect"
 	"sync"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -16,8 +15,8 @@ import (
 
 // Record returns the real reports of a store with the given events. The store is filled when it is first read. It never
 // changes, so tests can share it, and each query runs only once. Call [CloseRecorded] after the tests.
-func Record(events func() []event.Event) *Reports {
-	open := sync.OnceValue(func() *report.Reader {
+func Record(events func() []event.Event) *report.Client {
+	open := sync.OnceValue(func() *report.Client {
 		s, err := openStore()
 		if err == nil {
 			err = fill(s, events())
@@ -32,21 +31,21 @@ func Record(events func() []event.Event) *Reports {
 	})
 
 	var answers sync.Map
-	return &Reports{func(ctx context.Context, c Call) (any, error) {
-		if c.Method == "Backlog" {
+	return report.NewClient(func(ctx context.Context, req report.Request) (any, error) {
+		if req.Name == report.BacklogKind.Name {
 			return report.Backlog{}, nil // no report waits for rollups
 		}
 
-		q := c.Query
+		q := req.Query
 		q.Zone = nil // its address differs between requests
-		key := fmt.Sprintf("%s %#v %s %#v", c.Method, q, c.Query.Zone, c.Args)
+		key := fmt.Sprintf("%s %#v %s %#v", req.Name, q, req.Query.Zone, req.Args)
 
 		// Deadlines are ignored, so that only the delays of a test make a report late.
-		run := sync.OnceValues(func() (any, error) { return c.run(context.WithoutCancel(ctx), open()) })
+		run := sync.OnceValues(func() (any, error) { return open().Do(context.WithoutCancel(ctx), req) })
 		first, _ := answers.LoadOrStore(key, run)
 		answer, err := first.(func() (any, error))()
-		return clone(reflect.ValueOf(answer)).Interface(), err
-	}}
+		return report.Clone(answer), err
+	})
 }
 
 // stores has the open stores by their directories.
@@ -86,36 +85,4 @@ func fill(s *store.Store, events []event.Event) error {
 
 	_, err := s.Write(context.Background(), []store.Message{message})
 	return err
-}
-
-// clone returns a deep copy of an answer, because pages may sort or change it.
-func clone(v reflect.Value) reflect.Value {
-	out := reflect.New(v.Type()).Elem()
-	out.Set(v)
-	if v.IsZero() {
-		return out
-	}
-
-	switch v.Kind() {
-	case reflect.Pointer:
-		out.Set(clone(v.Elem()).Addr())
-	case reflect.Slice:
-		out.Set(reflect.MakeSlice(v.Type(), v.Len(), v.Len()))
-		for i := range v.Len() {
-			out.Index(i).Set(clone(v.Index(i)))
-		}
-	case reflect.Map:
-		out.Set(reflect.MakeMap(v.Type()))
-		for key, value := range v.Seq2() {
-			out.SetMapIndex(key, clone(value))
-		}
-	case reflect.Struct:
-		for i := range v.NumField() {
-			if out.Field(i).CanSet() {
-				out.Field(i).Set(clone(v.Field(i)))
-			}
-		}
-	default: // already copied
-	}
-	return out
 }

@@ -8,6 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/text/cases"
+	"golang.org/x/text/language"
+
 	"github.com/tallygate/tallygate/analytics/report"
 )
 
@@ -27,23 +30,25 @@ func (r *Recorder) Take() []string {
 	return slices.DeleteFunc(list, func(q string) bool { return strings.HasPrefix(q, "Series month") && strings.Contains(q, " ..2") })
 }
 
-// Note saves the query of a call. It is a hook for [Reports.Before].
-func (r *Recorder) Note(_ context.Context, c Call) error {
-	q, arguments := c.Query, c.Args
-	switch c.Method {
-	case "Backlog", "Days", "Preview", "Versions":
+// Note saves the query of a request. It is a hook for [Before].
+func (r *Recorder) Note(_ context.Context, req report.Request) error {
+	switch req.Name {
+	case report.BacklogKind.Name, report.DaysKind.Name, report.PreviewKind.Name, report.VersionsKind.Name:
 		return nil
-	case "Changes":
-		arguments = []any{c.Args[2], c.Args[3], span(c.Args[0].(time.Time), c.Args[1].(time.Time))}
-	case "Companies":
-		list := c.Args[0].(report.CompanyList)
-		arguments = []any{list.Stage, list.Search, list.Sort, list.Offset, list.Limit, span(list.Earlier.From, list.Earlier.To)}
-	case "Events":
-		arguments = []any{c.Args[0], c.Args[1].(report.Cursor).ID, c.Args[2]}
 	}
 
-	words := []string{c.Method}
-	for _, a := range arguments {
+	q, shown := req.Query, arguments(req)
+	switch a := req.Args.(type) {
+	case report.ChangesArgs:
+		shown = []any{a.By, a.Limit, span(a.From, a.To)}
+	case report.CompaniesArgs:
+		shown = []any{a.List.Stage, a.List.Search, a.List.Sort, a.List.Offset, a.List.Limit, span(a.List.Earlier.From, a.List.Earlier.To)}
+	case report.EventsArgs:
+		shown = []any{a.Columns, a.Before.ID, a.Limit}
+	}
+
+	words := []string{methodName(req.Name)}
+	for _, a := range shown {
 		words = append(words, fmt.Sprint(a))
 	}
 	words = append(words, "of", string(q.Measure), q.Owner, q.PackageID, span(q.From, q.To))
@@ -60,6 +65,11 @@ func (r *Recorder) Note(_ context.Context, c Call) error {
 	defer r.mu.Unlock()
 	r.queries = append(r.queries, strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), " "))
 	return nil
+}
+
+// methodName returns the method of [report.Client] for the name of a report, such as ValuesOfEach for values-of-each.
+func methodName(name string) string {
+	return strings.ReplaceAll(cases.Title(language.English).String(name), "-", "")
 }
 
 func span(from, to time.Time) string {

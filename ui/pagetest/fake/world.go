@@ -18,6 +18,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/analytics/alerts/problems"
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
+	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
@@ -56,7 +57,7 @@ const baseDomain = "tallygate.example"
 type World struct {
 	ui.Options
 	Store   *Store
-	Reports *Reports
+	Reports *report.Client
 	Live    *Live
 	Images  *Images
 	Cluster *Operations
@@ -212,7 +213,7 @@ func Sample() *World {
 			},
 			Address: func(*http.Request) netip.Addr { return netip.IPv6Loopback() },
 		},
-		ImageMoves: imagemoves.Options{Registries: w.Images, Reports: w.Images},
+		ImageMoves: imagemoves.Options{Registries: w.Images, Reports: report.New(nil).Override(report.PulledKind, w.Images.readPulled)},
 		Operate:    operate.Options{Cluster: w.Cluster, SQL: Statements{}, Steps: w.Cluster, DataDir: "/var/lib/tallygate"},
 
 		Releases:     w.finder(),
