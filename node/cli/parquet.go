@@ -16,7 +16,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// A Parquet file can only be read from its end, and nodes never write the body of an import to their disk. So
+// A Parquet file can only be read from its end, but nodes read the body of an import as a stream. So
 // the command sends its rows as lines of JSON.
 
 // sniffParquet reports whether a body begins like Parquet, and returns a reader of all of it. file is the same

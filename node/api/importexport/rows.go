@@ -169,7 +169,7 @@ func (r *rows) decode() (*event.Event, *imports.Log) {
 func (r *rows) addresses() (list []netip.Addr) {
 	values := []string{r.get("origin_id"), r.get("endpoint_id")}
 	for _, i := range r.unknown {
-		if i < len(r.fields) && !privacy.IsVersionName(r.table.Header[i]) {
+		if i < len(r.fields) && !privacy.IsVersionVariable(r.table.Header[i]) {
 			values = append(values, strings.TrimSpace(r.fields[i]))
 		}
 	}

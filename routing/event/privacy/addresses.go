@@ -48,8 +48,8 @@ var (
 	afterVersion  = regexp.MustCompile(`^[-_+.]?[[:alpha:]]`)
 )
 
-// IsVersionName reports whether the name of a variable or a column indicates a version.
-func IsVersionName(name string) bool {
+// IsVersionVariable reports whether the name of a variable or a column indicates a version.
+func IsVersionVariable(name string) bool {
 	return versionName.MatchString(name) && !strings.Contains(strings.ToLower(name), "conversion")
 }
 
@@ -80,7 +80,7 @@ func containsAddress(v event.Variable, version string, expected bool, client net
 		isInName := beforeVersion.MatchString(before) || afterVersion.MatchString(after)
 		fillsVersion := found == version || v.Value == version
 		isWholeExpectedValue := expected && found == text
-		isVersion := addr.Is4() && (isWholeExpectedValue || fillsVersion || IsVersionName(v.Name))
+		isVersion := addr.Is4() && (isWholeExpectedValue || fillsVersion || IsVersionVariable(v.Name))
 		if !isInName && !isVersion {
 			return true
 		}
