@@ -34,7 +34,7 @@ func isCopying(err error) bool {
 type copyRequest struct {
 	Backup bool `json:"backup,omitempty"` // the copy is for a backup, so it may lack month files
 
-	// CarriesFiles lets a copy for a backup carry month files unchanged. Nodes of 0.10.0 carry them only if it is set.
+	// CarriesFiles lets a copy for a backup carry month files unchanged.
 	CarriesFiles bool `json:"carries_files,omitempty"`
 }
 

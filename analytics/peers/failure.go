@@ -88,8 +88,7 @@ func (f *Failure) resolve() *Failure {
 		}
 	}
 
-	// ErrBehind is recognized by its message. It has no code of its own, because nodes of 0.10.0 send none, and try the next node
-	// only for codes that they know.
+	// ErrBehind is recognized by its message. It has the code of a store that is unavailable, so that callers try the next node.
 	if f.Message == ErrBehind.Error() {
 		f.is = ErrBehind
 	}

@@ -123,7 +123,7 @@ func decoderOf(encoded cbor.RawMessage) report.Decoder {
 }
 
 // tryNext reports whether a failed request is worth sending to the next node. It is if the node that failed couldn't be reached,
-// can't read its store, or has the feature disabled.
+// can't read its store, has the feature disabled, or is of the previous release and lacks the report.
 func tryNext(err error) bool {
 	f, answered := errors.AsType[*Failure](err)
 	if !answered {
@@ -131,7 +131,7 @@ func tryNext(err error) bool {
 	}
 
 	switch f.Code {
-	case "unavailable", "reports_disabled", "sql_disabled", "exports_disabled":
+	case "unavailable", "reports_disabled", "sql_disabled", "exports_disabled", "unknown":
 		return true
 	}
 	return false

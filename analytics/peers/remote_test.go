@@ -147,6 +147,7 @@ func TestNextNodeIsAskedOnlyIfItMayHelpAndNothingWasWritten(t *testing.T) {
 		"the near node is busy":             {near: writing("", exports.ErrBusy), want: ""},
 		"the near node has no exports":      {near: writing("", exports.ErrDisabled), want: "far"},
 		"the near node has no reports":      {near: writing("", report.ErrDisabled), want: "far"},
+		"the near node isn't upgraded":      {near: writing("", unknownMethod("forecast")), want: "far"},
 		"the near node has no SQL":          {near: writing("", sql.ErrDisabled), want: "far"},
 	} {
 		r := &Remote{

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"reflect"
 	"slices"
 	"testing"
@@ -99,6 +100,7 @@ func TestReportsKeepTheirReleasedNames(t *testing.T) {
 	remote := &Remote{Peers: List{{ID: "a", Analytics: true, Alive: true}}, Caller: importNodes{"a": other}}
 	callEachReport(t, remote.Reports())
 
+	assert.ElementsMatch(t, slices.Collect(maps.Keys(released)), slices.Collect(maps.Keys(sent)), "reports; add a new one to this test")
 	for method, fields := range released {
 		for _, field := range append(fields, "query", "zone") {
 			assert.Contains(t, sent[method], field, "request for %s", method)

@@ -25,8 +25,8 @@ type sqlRequest struct {
 	Limit  int        `json:"limit"`
 }
 
-// scoped is the prefix of the method name for statements that may not read all rows. Without it, a node of 0.10.0 ignores the
-// scope and exposes all rows.
+// scoped is the prefix of the method name for statements that may not read all rows. For a name without it, the receiving
+// node ignores the scope and exposes all rows.
 const scoped = "scoped-"
 
 func (sqlRequest) path() string { return PathStatement }

@@ -62,7 +62,7 @@ func roundTrip(t *testing.T, scope sql.Scope) (got sql.Scope) {
 	return got
 }
 
-// For the plain names of methods, a node of 0.10.0 ignores the scope and runs the statement on all rows.
+// For the plain names of methods, the receiving node ignores the scope and runs the statement on all rows.
 func TestStatementsWithAScopeUseOtherMethods(t *testing.T) {
 	plainOnly := handle(func(_ context.Context, in struct {
 		Method string `json:"method"`
