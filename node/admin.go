@@ -110,7 +110,6 @@ func (n *adminLayer) apiOptions(importExport *importexport.Handler) api.Options 
 		AwaitRelease: n.newWaiter(n.withdrawals).Wait,
 
 		Reports:       n.analytics.Reports(),
-		Lookups:       n.analytics.Reports(),
 		Tester:        n.destinationTester(),
 		RecordedAs:    importExport.RecordedAs,
 		Counters:      n.releases.publicCounts.Of,
@@ -141,7 +140,7 @@ func (n *adminLayer) newPages(apiFor func(session string) http.Handler) http.Han
 	sources := clientaddress.New(n.settings.Proxies)
 	editor := api.NewEditor(api.Options{
 		Catalog: n.cluster,
-		Check:   n.routeChecker().Check, Table: n.publisher.Table, Lookups: n.analytics.Reports(), BaseDomain: n.settings.BaseDomain,
+		Check:   n.routeChecker().Check, Table: n.publisher.Table, Reports: n.analytics.Reports(), BaseDomain: n.settings.BaseDomain,
 
 		Tester: n.destinationTester(),
 	})

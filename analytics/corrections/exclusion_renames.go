@@ -99,13 +99,13 @@ func (r *renaming) gives(name string) bool { return sameCompany(r.to, name) }
 
 // examine sets isNew and isComplete. It also looks at excluded events, because a company may have no others.
 func (r *renaming) examine(ctx context.Context, n *NetworkChanges) (err error) {
-	if r.isNew, err = isNewName(ctx, n.lookups, n.before, r.to); err != nil {
+	if r.isNew, err = isNewName(ctx, n.reports, n.before, r.to); err != nil {
 		return err
 	}
 
 	q := ofCompanies("", r.from)
 	q.WithExcluded = true
-	known, err := n.lookups.Networks(ctx, q, maxCompanyNetworks)
+	known, err := n.reports.Networks(ctx, q, maxCompanyNetworks)
 	r.isComplete = !slices.ContainsFunc(r.from, func(name string) bool { return hasNetworks(n.after, name, known) })
 	return unlessDisabled(err)
 }

@@ -12,7 +12,7 @@ import (
 // NetworkChanges are what some operations do to the catalog's entries for networks. They are found once for each change of the
 // catalog, so that its effects agree with the operations that follow its renames. They are not safe for concurrent use.
 type NetworkChanges struct {
-	lookups       *report.Client // may be nil
+	reports       *report.Client // may be nil
 	before, after *catalog.View
 	entries       []*catalog.Network // the old and the new entry of each changed network, as far as they exist
 
@@ -21,13 +21,13 @@ type NetworkChanges struct {
 	relabelingsErr error
 }
 
-// FindNetworkChanges returns nil if ops change no network. lookups may be nil.
-func FindNetworkChanges(lookups *report.Client, before *catalog.View, ops []catalog.Op) *NetworkChanges {
+// FindNetworkChanges returns nil if ops change no network. reports may be nil.
+func FindNetworkChanges(reports *report.Client, before *catalog.View, ops []catalog.Op) *NetworkChanges {
 	if !slices.ContainsFunc(ops, ChangesNetwork) {
 		return nil
 	}
 
-	n := &NetworkChanges{lookups: lookups, before: before, after: before.With(ops)}
+	n := &NetworkChanges{reports: reports, before: before, after: before.With(ops)}
 	for _, op := range ops {
 		if ChangesNetwork(op) {
 			ref, _ := op.Target()
@@ -50,10 +50,10 @@ func (n *NetworkChanges) After() *catalog.View { return n.after }
 // FollowRenames returns the operations that make segments, links and exclusions follow renamed companies. They belong in the same
 // command as the changes of the networks, because a later command couldn't tell what was renamed.
 //
-// Segments and links keep another record than exclusions. A link trusts only its owner's events, and a rename can be undone for it,
-// while an exclusion only gains names.
+// Segments and links record renames differently from exclusions. A link trusts only its owner's events, and a rename can be undone
+// for it, while an exclusion only gains names.
 func (n *NetworkChanges) FollowRenames(ctx context.Context) ([]catalog.Op, error) {
-	if n.lookups == nil {
+	if n.reports == nil {
 		return nil, nil
 	}
 

@@ -20,7 +20,7 @@ type Relabeling struct {
 }
 
 // Relabelings returns a [Relabeling] for each changed network, and for each owner that stored events record for it. The owner
-// determines the company of a network that has no catalog entry. If there are no lookups, or they fail, the list lacks the owners.
+// determines the company of a network that has no catalog entry. If there are no reports, or they fail, the list lacks the owners.
 // Only the first call asks the statistics.
 func (n *NetworkChanges) Relabelings(ctx context.Context) ([]Relabeling, error) {
 	if n.relabelings == nil {
@@ -37,11 +37,11 @@ func (n *NetworkChanges) findRelabelings(ctx context.Context) (all []Relabeling,
 		change.ASN = cmp.Or(change.Before, change.After).Number
 		changes, asns = append(changes, change), append(asns, change.ASN)
 	}
-	if n.lookups == nil {
+	if n.reports == nil {
 		return changes, nil
 	}
 
-	owners, err := n.lookups.NetworkOwners(ctx, asns)
+	owners, err := n.reports.NetworkOwners(ctx, asns)
 	for _, change := range changes {
 		if len(owners[change.ASN]) == 0 {
 			all = append(all, change)

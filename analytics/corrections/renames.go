@@ -159,7 +159,7 @@ func (r *renames) follow(ctx context.Context, owner, name string, earlier []cata
 func (r *renames) isNewName(ctx context.Context, name string) (isNew bool, err error) {
 	isNew, ok := r.isNew[name]
 	if !ok {
-		isNew, err = isNewName(ctx, r.lookups, r.before, name)
+		isNew, err = isNewName(ctx, r.reports, r.before, name)
 		r.isNew[name] = isNew
 	}
 	return isNew, err
@@ -167,17 +167,17 @@ func (r *renames) isNewName(ctx context.Context, name string) (isNew bool, err e
 
 // isNewName reports whether no entry of a view, and no owner's statistics, have a company. Only the totals know of expired events,
 // and only the events know of excluded ones.
-func isNewName(ctx context.Context, lookups *report.Client, view *catalog.View, name string) (bool, error) {
+func isNewName(ctx context.Context, reports *report.Client, view *catalog.View, name string) (bool, error) {
 	if hasEntry(view, name) {
 		return false, nil
 	}
 
 	q := ofCompanies("", []string{name})
-	counted, err := lookups.Totals(ctx, q)
+	counted, err := reports.Totals(ctx, q)
 	if unlessDisabled(err) != nil || counted.Downloads+counted.Views+counted.Events > 0 {
 		return false, err
 	}
-	events, err := lookups.Latest(ctx, q, 1)
+	events, err := reports.Latest(ctx, q, 1)
 	return len(events) == 0, unlessDisabled(err)
 }
 
@@ -200,7 +200,7 @@ func (r *renames) recordedNetworks(ctx context.Context, owner string, companies 
 		return list, nil
 	}
 
-	list, err := r.lookups.Networks(ctx, ofCompanies(owner, companies), maxCompanyNetworks)
+	list, err := r.reports.Networks(ctx, ofCompanies(owner, companies), maxCompanyNetworks)
 	if unlessDisabled(err) != nil {
 		return nil, err
 	}

@@ -55,7 +55,7 @@ func withOtherLosers(list, reported List) List {
 // markUsed marks the effects whose losers are in use. If the statistics don't answer in time, it returns an effect that says so,
 // because a change in an emergency must not depend on them.
 func (c Change) markUsed(ctx context.Context, lists ...List) List {
-	if !c.Consent.refusesBreaking() || c.Lookups == nil {
+	if !c.Consent.refusesBreaking() || c.Reports == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -68,7 +68,7 @@ func (c Change) markUsed(ctx context.Context, lists ...List) List {
 		ids, isKnown := requested[key]
 		if !isKnown {
 			c.Destinations.unlock()
-			ids, err = c.Lookups.Packages(ctx, report.Selection{Owner: owner, PixelID: pixelID, From: since})
+			ids, err = c.Reports.Packages(ctx, report.Selection{Owner: owner, PixelID: pixelID, From: since})
 			requested[key] = ids
 		}
 		return ids, err

@@ -32,7 +32,7 @@ func lostAddresses() List {
 func TestOnlyWhatHadRequestsInSevenDaysIsInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		queries := 0
-		c := Change{Lookups: lookupFunc(func(_ context.Context, s report.Selection) ([]string, error) {
+		c := Change{Reports: lookupFunc(func(_ context.Context, s report.Selection) ([]string, error) {
 			queries++
 			assert.Equal(t, time.Now().AddDate(0, 0, -7), s.From, "start of the period")
 			return map[string][]string{"": {"", "kite"}, "docs": {""}}[s.PixelID], nil
@@ -49,7 +49,7 @@ func TestStatisticsThatHangRefuseNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		isLocked := true
 		check := &DestinationCheck{Unlock: func() func() { isLocked = false; return nil }}
-		c := Change{Destinations: check, Lookups: lookupFunc(func(ctx context.Context, _ report.Selection) ([]string, error) {
+		c := Change{Destinations: check, Reports: lookupFunc(func(ctx context.Context, _ report.Selection) ([]string, error) {
 			assert.False(t, isLocked, "other changes wait too")
 			<-ctx.Done()
 			return nil, ctx.Err()

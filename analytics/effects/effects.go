@@ -31,7 +31,7 @@ type Change struct {
 
 	Before  *catalog.View
 	Table   *table.Table   // the routing table for Before; nil if nothing is served yet
-	Lookups *report.Client // may be nil
+	Reports *report.Client // may be nil
 	Orphans *OrphanSearch  // the search that chose the IDs of new objects; may be nil
 
 	Networks      *corrections.NetworkChanges // nil if the command changes no network

@@ -22,7 +22,7 @@ func (c Change) exclusions(ctx context.Context) List {
 	defer cancel()
 
 	before, ops := c.Before, c.Command.Ops
-	f := exclusionFinder{caller: c.Caller, lookups: c.Lookups, before: before}
+	f := exclusionFinder{caller: c.Caller, reports: c.Reports, before: before}
 	f.after = sync.OnceValue(func() *catalog.View { return before.With(ops) })
 
 	for i := range ops {
@@ -47,7 +47,7 @@ func (c Change) exclusions(ctx context.Context) List {
 type exclusionFinder struct {
 	found   List
 	caller  access.Identity
-	lookups *report.Client // may be nil
+	reports *report.Client // may be nil
 	before  *catalog.View
 	after   func() *catalog.View
 }
@@ -88,13 +88,13 @@ func (f *exclusionFinder) transferredPackage(ctx context.Context, p *catalog.Pac
 // mayMatch reports whether an exclusion may match events of a transferred package. It is false only if the exclusion undoes an
 // import that is known to contain no events of the package.
 func (f *exclusionFinder) mayMatch(ctx context.Context, x *catalog.Exclusion, p *catalog.Package, from string) bool {
-	if x.Import == "" || f.lookups == nil {
+	if x.Import == "" || f.reports == nil {
 		return true
 	}
 
 	// The store may not know of the transfer yet.
 	return slices.ContainsFunc([]string{from, p.Owner}, func(owner string) bool {
-		found, err := f.lookups.Packages(ctx, report.Selection{Owner: owner, PackageID: p.ID, ImportID: x.Import})
+		found, err := f.reports.Packages(ctx, report.Selection{Owner: owner, PackageID: p.ID, ImportID: x.Import})
 		return err != nil || len(found) > 0
 	})
 }

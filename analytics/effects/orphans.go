@@ -20,17 +20,17 @@ type OrphanSearch struct {
 	err   error
 }
 
-// NewOrphanSearch returns a search that queries the statistics on first use. It finds nothing if lookups is nil or the actor isn't
+// NewOrphanSearch returns a search that queries the statistics on first use. It finds nothing if reports is nil or the actor isn't
 // an operator: the owner's name may have belonged to someone else in the history that a restore dropped, and the catalog can't
 // know.
-func NewOrphanSearch(ctx context.Context, lookups *report.Client, actor catalog.Actor) *OrphanSearch {
-	if lookups == nil || !actor.Operator {
+func NewOrphanSearch(ctx context.Context, reports *report.Client, actor catalog.Actor) *OrphanSearch {
+	if reports == nil || !actor.Operator {
 		return &OrphanSearch{}
 	}
 	return &OrphanSearch{ask: func() ([]catalog.Orphan, error) {
 		ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 		defer cancel()
-		return lookups.Orphans(ctx)
+		return reports.Orphans(ctx)
 	}}
 }
 

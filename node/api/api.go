@@ -95,11 +95,8 @@ type Options struct {
 	// Document adds operations of other packages to /openapi.json. It may be nil.
 	Document func(*huma.OpenAPI)
 
-	// Reports provides statistics. If it is nil, the API has no operations for reports.
+	// Reports provides statistics, and tells how changes affect stored events. If it is nil, the API has no operations for reports.
 	Reports *report.Client
-
-	// Lookups are used to find out how changes affect stored events. It may be nil.
-	Lookups *report.Client
 
 	// Tester tries the new destinations of packages. It may be nil.
 	Tester *filecheck.Tester
@@ -126,7 +123,7 @@ type Options struct {
 // Changes returns the service that changes the catalog with these options.
 func (o *Options) Changes() *change.Service {
 	return &change.Service{
-		Catalog: o.Catalog, BaseDomain: o.BaseDomain, Check: o.Check, Table: o.Table, Lookups: o.Lookups, Notifications: o.Notifications,
+		Catalog: o.Catalog, BaseDomain: o.BaseDomain, Check: o.Check, Table: o.Table, Reports: o.Reports, Notifications: o.Notifications,
 	}
 }
 

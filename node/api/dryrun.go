@@ -15,7 +15,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
-// DryRunParam is the query parameter that asks for a dry run.
+// DryRunParam is the query parameter that asks for a dry run. This file only reads it: the dry run itself is [change.Service.Prepare].
 const DryRunParam = "dry_run"
 
 const dryRunSpelling = `dry[-_. ]?run`
@@ -38,7 +38,7 @@ func IsDryRunName(name string) bool { return dryRunName.MatchString(name) }
 func IsDryRun(rawQuery string) (bool, error) {
 	var values []bool
 	for pair := range strings.SplitSeq(rawQuery, "&") {
-		// net/url drops a pair with a semicolon or a wrong escape, which would turn a trial into a change.
+		// net/url drops a pair with a semicolon or a wrong escape, which would turn a dry run into a change.
 		parsed, malformed := url.ParseQuery(pair)
 		rawName, _, _ := strings.Cut(pair, "=")
 		if malformed != nil && dryRunAnywhere.MatchString(rawName) || swallowedDryRun.MatchString(pair) {
@@ -66,7 +66,7 @@ func IsDryRun(rawQuery string) (bool, error) {
 }
 
 // WithoutEmptyDryRun removes "dry_run=" from a raw query, for operations in which an empty value means unset. Scripts send that
-// for an empty variable. A bare "dry_run" stays, because its sender wants a trial. [url.Values] can't tell the two apart.
+// for an empty variable. A bare "dry_run" stays, because its sender wants a dry run. [url.Values] can't tell the two apart.
 func WithoutEmptyDryRun(rawQuery string) string {
 	isEmpty := func(pair string) bool { return pair == DryRunParam+"=" }
 	return strings.Join(slices.DeleteFunc(strings.Split(rawQuery, "&"), isEmpty), "&")

@@ -17,7 +17,7 @@ import (
 // callers know; an edit contains whole objects, and can change several at once.
 type Editor struct{ opts Options }
 
-// NewEditor returns an editor. Of the options, it uses Catalog, Check, Table, Lookups, Tester, BaseDomain and Now.
+// NewEditor returns an editor. Of the options, it uses Catalog, Check, Table, Reports, Tester, BaseDomain and Now.
 func NewEditor(opts Options) *Editor {
 	if opts.Now == nil {
 		opts.Now = time.Now
@@ -36,7 +36,7 @@ func (e *Editor) Edit(ctx context.Context, id access.Identity, requestID string,
 	view := e.opts.Catalog.View()
 	request := e.request(view, id, requestID)
 	request.Consent = consent
-	request.Orphans = effects.NewOrphanSearch(ctx, e.opts.Lookups, request.Actor)
+	request.Orphans = effects.NewOrphanSearch(ctx, e.opts.Reports, request.Actor)
 	request.Destinations = effects.NewDestinationCheck(e.opts.Tester)
 
 	ops, err := admitEdit(view, id, ops, request.Orphans.Find)

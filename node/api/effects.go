@@ -62,7 +62,7 @@ func (c *Call) WarnOf(list effects.List) {
 // orphans returns this request's search for orphaned packages and pixels, and creates the search on first use.
 func (c *Call) orphans() *effects.OrphanSearch {
 	if c.orphanSearch == nil {
-		c.orphanSearch = effects.NewOrphanSearch(c.Context(), c.api.opts.Lookups, c.Actor())
+		c.orphanSearch = effects.NewOrphanSearch(c.Context(), c.api.opts.Reports, c.Actor())
 	}
 	return c.orphanSearch
 }

@@ -21,14 +21,15 @@ type storedRows struct {
 	err      error
 }
 
-func (s storedRows) reports() *report.Client {
-	return report.New(nil).
+func (env *testEnv) useStatistics(s storedRows) {
+	env.client = env.reports.client().
 		Override(report.OrphansKind, s.readOrphans).
 		Override(report.PackagesKind, s.readPackages).
 		Override(report.NetworkOwnersKind, s.readNetworkOwners).
 		Override(report.NetworksKind, s.readNetworks).
 		Override(report.LatestKind, s.readLatest).
 		Override(report.TotalsKind, s.readTotals)
+	env.api.opts.Reports = env.client
 }
 
 func (s storedRows) readOrphans(context.Context, report.Query, report.NoArgs) ([]catalog.Orphan, error) {
@@ -71,7 +72,7 @@ func (a response) warns(t *testing.T, parts ...string) {
 
 func TestAdminsOfAPackageUndoOnlyItsImports(t *testing.T) {
 	env := newTestEnv(t)
-	env.api.opts.Lookups = storedRows{imports: map[string][]string{"own": {"file"}, "both": {"file", "npm"}, "wide": {"file", "python"}, "views": {""}}}.reports()
+	env.useStatistics(storedRows{imports: map[string][]string{"own": {"file"}, "both": {"file", "npm"}, "wide": {"file", "python"}, "views": {""}}})
 	view := env.catalog.View()
 	for id, role := range map[string]catalog.Role{"file": catalog.RoleAdmin, "npm": catalog.RoleAdmin, "python": catalog.RoleMember} {
 		env.apply(catalog.Op{Permission: view.NewPermission("kay-"+id, view.Package(id), "user-kay", role)})
@@ -111,7 +112,7 @@ func TestAdminsOfAPackageSeeNoneOfItsOtherExclusions(t *testing.T) {
 // The store may not know yet that a package has left the owner.
 func TestAdminsOfAPackageUndoNothingInPackagesOfOtherOwners(t *testing.T) {
 	env := newTestEnv(t)
-	env.api.opts.Lookups = storedRows{imports: map[string][]string{"moved": {"joes"}}}.reports()
+	env.useStatistics(storedRows{imports: map[string][]string{"moved": {"joes"}}})
 	view := env.catalog.View()
 	env.apply(permission("kay", catalog.RoleAdmin), catalog.Op{Permission: view.NewPermission("kay-file", view.Package("file"), "user-kay", catalog.RoleAdmin)})
 
@@ -128,7 +129,7 @@ func TestTransfersNameNoExclusionsToATokenThatCannotRead(t *testing.T) {
 
 func TestTransfersNameOnlyExclusionsThatTheCallerMayRead(t *testing.T) {
 	env := newTestEnv(t)
-	env.api.opts.Lookups = storedRows{}.reports()
+	env.useStatistics(storedRows{})
 	env.apply(
 		catalog.Op{Exclusion: &catalog.Exclusion{ID: "junk", Owner: "joe", Query: "version=junk", Reason: "Internal"}},
 		catalog.Op{Exclusion: &catalog.Exclusion{ID: "home", Owner: "joe", CIDR: "192.0.2.0/24"}},
@@ -141,7 +142,7 @@ func TestTransfersNameOnlyExclusionsThatTheCallerMayRead(t *testing.T) {
 
 func TestChangesOfNetworksNameTheExclusionsThatTheyAffect(t *testing.T) {
 	env := newTestEnv(t)
-	env.api.opts.Lookups = storedRows{networks: map[uint32][]string{64500: {"Tidal Labs Inc."}}}.reports()
+	env.useStatistics(storedRows{networks: map[uint32][]string{64500: {"Tidal Labs Inc."}}})
 	env.apply(
 		catalog.Op{Network: &catalog.Network{ID: "network", Number: 64500, Type: catalog.Business}},
 		catalog.Op{Exclusion: &catalog.Exclusion{ID: "old", Owner: "acme", Query: "company=Tidal+Labs"}},
@@ -174,7 +175,7 @@ func TestPackagesOfOperatorsContinueRestoredCounts(t *testing.T) {
 	for id, name := range map[string]string{"lost-a": "a", "lost-b": "b", "lost-c": "c", "lost-d": "d", "lost-e1": "e", "lost-e2": "e"} {
 		rows.orphans = append(rows.orphans, catalog.Orphan{Kind: catalog.KindPackage, ID: id, Owner: "acme", Name: name, Type: catalog.NPM})
 	}
-	env.api.opts.Lookups = rows.reports()
+	env.useStatistics(rows)
 
 	env.as("root", "POST", acme, `{"type":"npm","name":"a"}`).expect(t, 201, "lost-a").warns(t, "takes the ID lost-a")
 	env.as("root", "POST", "/v1/entries/acme/packages", `{"keys":{"type":"npm","name":"b"}}`).expect(t, 201, "lost-b").warns(t, "takes the ID lost-b")
@@ -185,7 +186,7 @@ func TestPackagesOfOperatorsContinueRestoredCounts(t *testing.T) {
 	require.NoError(t, editWith(t, NewEditor(env.api.opts), env.signIn("root"), "", effects.ConsentTo(""), form))
 	env.as("root", "GET", acme+"/lost-c", "").expect(t, 200)
 
-	env.api.opts.Lookups = storedRows{err: report.ErrUnreachable}.reports()
+	env.useStatistics(storedRows{err: report.ErrUnreachable})
 	env.as("root", "POST", acme, `{"type":"npm","name":"f"}`).expect(t, 201).warns(t, "statistics can't be read")
 }
 
@@ -195,7 +196,7 @@ func TestAdminsOfAPackageExcludeNothingForTheWholeOwner(t *testing.T) {
 	env.apply(catalog.Op{Permission: view.NewPermission("kay-file", view.Package("file"), "user-kay", catalog.RoleAdmin)})
 	env.as("kay", "POST", acmeExclusions, `{"import":"own"}`).expect(t, 503) // no store knows its packages
 
-	env.api.opts.Lookups = storedRows{imports: map[string][]string{"own": {"file"}}}.reports()
+	env.useStatistics(storedRows{imports: map[string][]string{"own": {"file"}}})
 	for _, body := range []string{`{"import":"own","query":"version=1"}`, `{"query":"version=1"}`, `{"cidr":"192.0.2.0/24"}`} {
 		env.as("kay", "POST", acmeExclusions, body).expect(t, 403, "can only undo imports")
 	}

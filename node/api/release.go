@@ -74,7 +74,7 @@ const (
 )
 
 func withdrawVersion(c *Call, in *struct{ Body WithdrawalBody }) (*output[*withdraw.Plan], error) {
-	// Other operations take the dry run from the query, and a token can't undo a withdrawal that was meant as a trial.
+	// Other operations take the dry run from the query, and a token can't undo a withdrawal that was meant as a dry run.
 	isDryRun, err := IsDryRun(WithoutEmptyDryRun(c.URL.RawQuery))
 	if err != nil {
 		return nil, invalidParameter(DryRunParam, err.Error())

@@ -39,13 +39,13 @@ func (c *Call) permittedExclusions(x *catalog.Exclusion) (list []*catalog.Exclus
 		return []*catalog.Exclusion{x}, nil
 	case x.Import == "" || x.PackageID+x.Query+x.CIDR != "":
 		return nil, c.onlyUndoing()
-	case c.api.opts.Lookups == nil:
+	case c.api.opts.Reports == nil:
 		return nil, noFigures()
 	}
 
 	ctx, cancel := context.WithTimeout(c.Context(), reportTimeout)
 	defer cancel()
-	affected, err := c.api.opts.Lookups.Packages(ctx, corrections.Selection(x))
+	affected, err := c.api.opts.Reports.Packages(ctx, corrections.Selection(x))
 	if err != nil {
 		return nil, c.reportError(err)
 	}

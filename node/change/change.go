@@ -37,9 +37,9 @@ type Service struct {
 	// the command. It may be nil.
 	Check func(*catalog.View, *catalog.Command) []*catalog.Error
 
-	// These are used to find the effects, and Lookups also to follow renames. Each may be nil.
+	// These are used to find the effects, and Reports also to follow renames. Each may be nil.
 	Table         func() *table.Table // returns nil before the first routing table
-	Lookups       *report.Client
+	Reports       *report.Client
 	Notifications *notify.Service
 }
 

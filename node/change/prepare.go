@@ -131,7 +131,7 @@ func (s *Service) describe(p *Plan) effects.Change {
 	c := effects.Change{
 		Command: p.command, Before: p.before, Networks: p.networks,
 		Caller: r.Caller, Consent: r.Consent, Orphans: r.Orphans, Destinations: r.Destinations,
-		Lookups: s.Lookups, Notifications: s.Notifications,
+		Reports: s.Reports, Notifications: s.Notifications,
 	}
 	if s.Table != nil {
 		c.Table = s.Table()

@@ -12,7 +12,7 @@ import (
 // followRenames adds the operations that update the segments, links and exclusions of renamed companies. It fails if it needs the
 // statistics and can't read them, because a later change couldn't make up for it.
 func (s *Service) followRenames(ctx context.Context, p *Plan) error {
-	p.networks = corrections.FindNetworkChanges(s.Lookups, p.before, p.command.Ops)
+	p.networks = corrections.FindNetworkChanges(s.Reports, p.before, p.command.Ops)
 	if p.networks == nil {
 		return nil
 	}

@@ -61,7 +61,7 @@ func newServiceWithOrbit(t *testing.T, statistics *noEvents) (*Service, *fakeCat
 		catalog.Op{Segment: &catalog.Segment{ID: "segment", Owner: "acme", Name: "Customer", Query: "company=Orbit"}},
 		catalog.Op{Exclusion: &catalog.Exclusion{ID: "exclusion", Owner: "acme", Query: "company=Orbit"}},
 	)
-	s.Lookups = statistics.reports()
+	s.Reports = statistics.reports()
 	return s, c
 }
 

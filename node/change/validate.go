@@ -62,18 +62,21 @@ func (p *Plan) refusal(errs []*catalog.Error) error {
 		return nil
 	}
 
-	isCallers := func(e *catalog.Error) bool { return e.Op >= len(p.from) || p.from[e.Op] != addedClaim }
-	hidesClaims := slices.ContainsFunc(errs, isCallers)
+	isFromCaller := func(e *catalog.Error) bool { return e.Op >= len(p.from) || p.from[e.Op] != addedClaim }
+	hidesClaims := slices.ContainsFunc(errs, isFromCaller)
 
 	var refusal catalog.Refusal
 	for _, e := range errs {
-		if hidesClaims && !isCallers(e) {
+		if hidesClaims && !isFromCaller(e) {
 			continue
 		}
 
 		located := *e
-		if e.Op < len(p.from) {
-			located.Op = max(0, p.from[e.Op])
+		switch {
+		case !isFromCaller(e):
+			located.Op = 0 // a claim has no place among the caller's operations
+		case e.Op < len(p.from):
+			located.Op = p.from[e.Op]
 		}
 		refusal = append(refusal, &located)
 	}

@@ -135,8 +135,6 @@ func listQuery(query url.Values, s *api.SummaryReport, by analytics.Dimension, l
 // statsError rewords the error of a report, which may be nil, in the command's terms.
 func statsError(err error, owner, pkg string) error {
 	switch refused, _ := errors.AsType[*api.Error](err); {
-	case isNotFound(err) && owner == catalog.AllMine:
-		return errors.New("this node is too old to add up several organizations; upgrade it, or name an organization")
 	case isNotFound(err):
 		return nameError{fmt.Errorf("owner %s not found, or you don't have access to it; `tallygate whoami` lists your organizations", owner)}
 	case refused != nil && len(refused.Errors) > 0:

@@ -83,7 +83,7 @@ func (c *Client) GetUntil(ctx context.Context, address string, isGoal func(targe
 // followUntil calls isGoal with the target of each valid redirect, and follows the redirect unless the result is true.
 func (c *Client) followUntil(req *http.Request, isGoal func(target *url.URL) bool) (*http.Response, error) {
 	return Follow(c, req, MaxRedirects, func(redirect *http.Response) bool {
-		next, err := nextAsClients(redirect)
+		next, err := nextAllowingSpaces(redirect)
 		return err != nil || !isGoal(next.URL) // Follow reports the error
 	})
 }

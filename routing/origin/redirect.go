@@ -85,8 +85,8 @@ func Next(resp *http.Response) (*http.Request, error) {
 	return next, nil
 }
 
-// nextAsClients is like [Next], but accepts spaces in the location, as curl and browsers do. Some servers don't escape them.
-func nextAsClients(resp *http.Response) (*http.Request, error) {
+// nextAllowingSpaces is like [Next], but accepts spaces in the location, as curl and browsers do. Some servers don't escape them.
+func nextAllowingSpaces(resp *http.Response) (*http.Request, error) {
 	escaped := *resp
 	escaped.Header = http.Header{"Location": {strings.ReplaceAll(resp.Header.Get("Location"), " ", "%20")}}
 	return Next(&escaped)
@@ -117,7 +117,7 @@ func Follow(transport http.RoundTripper, req *http.Request, limit int, shouldFol
 
 		// The body may never end, so it isn't read. net/http drains a short one in the background, and reuses the connection.
 		_ = resp.Body.Close()
-		if req, err = nextAsClients(resp); err != nil {
+		if req, err = nextAllowingSpaces(resp); err != nil {
 			return nil, err
 		}
 		req.Response = resp

@@ -102,7 +102,7 @@ func Apply(ctx context.Context, changes change.Service, o ApplyOptions) (*Applie
 		doc, _ = document.Parse(o.Name, o.Data)
 	}
 
-	o.Orphans = effects.NewOrphanSearch(ctx, changes.Lookups, o.Actor)
+	o.Orphans = effects.NewOrphanSearch(ctx, changes.Reports, o.Actor)
 	options := api.Planning{
 		Owner: o.Owner, Prune: o.Prune, Actor: o.Actor, Now: o.Now, Owns: o.Owns, Administers: o.Administers, Orphans: o.Orphans,
 		BaseDomain: changes.BaseDomain,
@@ -265,6 +265,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		consent = effects.ConsentToAll()
 	}
 
+	// Other files may be applied while this one waits for its new destinations or the statistics.
 	destinations := effects.NewDestinationCheck(a.opts.Tester)
 	destinations.Unlock = func() func() {
 		<-a.applying

@@ -22,7 +22,7 @@ func TestEveryEntranceFollowsARenamedCompany(t *testing.T) {
 		"file":    {"POST", "/v1/apply", `{"networks":[{` + keys + `}]}`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFixture(t, func(o *api.Options) { o.Lookups = report.New(nil) }) // no node has statistics
+			f := newFixture(t, func(o *api.Options) { o.Reports = report.New(nil) }) // no node has statistics
 			c := f.api.opts.Catalog
 			result, err := c.Propose(t.Context(), catalog.NewCommand(time.Now(), access.Local.Actor(""),
 				catalog.Op{Organization: &catalog.Organization{ID: "acme", Name: "acme"}},

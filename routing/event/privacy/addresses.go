@@ -40,8 +40,8 @@ var (
 	// of 1.2.3.4.5 isn't mistaken for an address.
 	addressLike = regexp.MustCompile(`\b(?:[[:xdigit:]]{1,4}:){2}[[:xdigit:]:.]+|\b[[:xdigit:]]{1,4}::[[:xdigit:]:.]*|::[[:xdigit:]:.]+|\d+(?:\.\d+){3,}`)
 
-	// versionName matches names such as version, appVersion and os_ver, but not server.
-	versionName = regexp.MustCompile(`(?i:version|(?:^|[^a-z])(?:v|ver|release|build|tag)$)|[a-z]Ver$`)
+	// versionVariable matches names such as version, appVersion and os_ver, but not server.
+	versionVariable = regexp.MustCompile(`(?i:version|(?:^|[^a-z])(?:v|ver|release|build|tag)$)|[a-z]Ver$`)
 
 	// The text around a version that is a part of a name: Chrome/1.2.3.4, app-1.2.3.4, v1.2.3.4, 1.2.3.4-beta and 1.2.3.4.zip.
 	beforeVersion = regexp.MustCompile(`[[:alnum:]][-_/]?$`)
@@ -50,7 +50,7 @@ var (
 
 // IsVersionVariable reports whether the name of a variable or a column indicates a version.
 func IsVersionVariable(name string) bool {
-	return versionName.MatchString(name) && !strings.Contains(strings.ToLower(name), "conversion")
+	return versionVariable.MatchString(name) && !strings.Contains(strings.ToLower(name), "conversion")
 }
 
 // containsAddress reports whether the value of a variable contains an IP address. version is the event's version. If expected is
