@@ -9,8 +9,8 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// NetworkChanges are what some operations do to the catalog's entries for networks. They are found once for each change of the
-// catalog, so that its effects agree with the operations that follow its renames. They are not safe for concurrent use.
+// NetworkChanges are what some operations do to the catalog's entries for networks. A plan's effects and the operations that follow
+// its renames share them, so that they agree. They are not safe for concurrent use.
 type NetworkChanges struct {
 	reports       *report.Client // may be nil
 	before, after *catalog.View
@@ -23,13 +23,13 @@ type NetworkChanges struct {
 
 // FindNetworkChanges returns nil if ops change no network. reports may be nil.
 func FindNetworkChanges(reports *report.Client, before *catalog.View, ops []catalog.Op) *NetworkChanges {
-	if !slices.ContainsFunc(ops, ChangesNetwork) {
+	if !slices.ContainsFunc(ops, changesNetwork) {
 		return nil
 	}
 
 	n := &NetworkChanges{reports: reports, before: before, after: before.With(ops)}
 	for _, op := range ops {
-		if ChangesNetwork(op) {
+		if changesNetwork(op) {
 			ref, _ := op.Target()
 			n.entries = append(n.entries, before.Network(ref.ID), n.after.Network(ref.ID))
 		}
@@ -38,8 +38,8 @@ func FindNetworkChanges(reports *report.Client, before *catalog.View, ops []cata
 	return n
 }
 
-// ChangesNetwork reports whether an operation puts or deletes the entry for a network.
-func ChangesNetwork(op catalog.Op) bool {
+// changesNetwork reports whether an operation puts or deletes the entry for a network.
+func changesNetwork(op catalog.Op) bool {
 	ref, _ := op.Target()
 	return ref.Kind == catalog.KindNetwork
 }
@@ -48,12 +48,12 @@ func ChangesNetwork(op catalog.Op) bool {
 func (n *NetworkChanges) After() *catalog.View { return n.after }
 
 // FollowRenames returns the operations that make segments, links and exclusions follow renamed companies. They belong in the same
-// command as the changes of the networks, because a later command couldn't tell what was renamed.
+// command as the changes of the networks, because a later command couldn't tell what was renamed. n may be nil.
 //
 // Segments and links record renames differently from exclusions. A link trusts only its owner's events, and a rename can be undone
 // for it, while an exclusion only gains names.
 func (n *NetworkChanges) FollowRenames(ctx context.Context) ([]catalog.Op, error) {
-	if n.reports == nil {
+	if n == nil || n.reports == nil {
 		return nil, nil
 	}
 

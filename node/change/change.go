@@ -72,13 +72,13 @@ type Plan struct {
 
 	request Request
 	before  *catalog.View
-	command *catalog.Command   // with all operations, even if a file has too many for one command
+	command *catalog.Command   // with all operations but those for renames, even if a file has too many for one command
 	batches []*catalog.Command // the same operations of a file, in commands of a moderate size
 
 	networks *corrections.NetworkChanges // nil if no network changes
+	renames  []catalog.Op                // the updates that follow renamed companies; see [Service.withRenames]
 
-	// from[i] is the index of the caller's operation that caused command.Ops[i], or [addedClaim]. It lacks the operations
-	// that follow renames, which come last, and is nil for a file.
+	// from[i] is the index of the caller's operation that caused command.Ops[i], or [addedClaim]. It is nil for a file.
 	from []int
 }
 

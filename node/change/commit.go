@@ -38,7 +38,12 @@ func (s *Service) Commit(ctx context.Context, p *Plan) (Result, error) {
 	for _, cmd := range p.commands() {
 		p.reportProgress(appliedOps)
 
-		result, err := s.Catalog.Propose(ctx, cmd)
+		complete, err := s.withRenames(ctx, p, cmd)
+		if err != nil {
+			return done, err
+		}
+
+		result, err := s.Catalog.Propose(ctx, complete)
 		if err != nil {
 			return done, err
 		}

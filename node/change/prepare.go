@@ -129,7 +129,7 @@ func (s *Service) findEffects(ctx context.Context, p *Plan) error {
 func (s *Service) describe(p *Plan) effects.Change {
 	r := &p.request
 	c := effects.Change{
-		Command: p.command, Before: p.before, Networks: p.networks,
+		Command: withOps(p.command, p.renames), Before: p.before, Networks: p.networks,
 		Caller: r.Caller, Consent: r.Consent, Orphans: r.Orphans, Destinations: r.Destinations,
 		Reports: s.Reports, Notifications: s.Notifications,
 	}

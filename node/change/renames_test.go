@@ -3,7 +3,6 @@ package change
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -148,8 +147,9 @@ func TestAnInterruptedFileLosesNoRename(t *testing.T) {
 	file := renameInFile + lines(MaxFileOps, "  - {asn: %d, network_type: isp}") +
 		"pixels:\n" + lines(MaxFileOps, "  - {owner: acme, name: p%d}")
 
-	c.failure = func(cmd *catalog.Command) error {
-		if slices.ContainsFunc(cmd.Ops, func(op catalog.Op) bool { return op.Segment != nil }) {
+	before := c.View().Version()
+	c.failure = func(*catalog.Command) error {
+		if c.View().Version() > before {
 			return member.ErrNoLeader
 		}
 		return nil
@@ -171,13 +171,28 @@ func TestAnInterruptedFileLosesNoRename(t *testing.T) {
 	assert.Equal(t, MaxFileOps, c.View().Count(catalog.KindPixel), "pixels")
 }
 
-func TestAFileWithMoreNetworksThanFitIntoACommandIsRefusedOnlyIfItRenames(t *testing.T) {
-	s, _ := newServiceWithOrbit(t, &noEvents{})
-	others := lines(catalog.MaxOps, "  - {asn: %d, network_type: isp}")
+func TestAFileWithMoreNetworksThanFitIntoACommandFollowsARename(t *testing.T) {
+	s, c := newServiceWithOrbit(t, &noEvents{})
+	plan, err := prepareFile(t, s, byOperator(), renameInFile+lines(catalog.MaxOps, "  - {asn: %d, network_type: isp}"))
+	require.NoError(t, err)
 
-	_, err := prepareFile(t, s, byOperator(), "networks:\n"+others)
-	require.NoError(t, err, "without a rename")
+	_, err = s.Commit(t.Context(), plan)
+	require.NoError(t, err)
+	assertFollowed(t, c.View())
+}
 
-	_, err = prepareFile(t, s, byOperator(), renameInFile+others)
-	assert.ErrorContains(t, err, "divide the networks among several files", "with a rename")
+func TestAnExclusionThatIsSavedAfterThePlanFollowsTheRename(t *testing.T) {
+	for name, prepare := range renames {
+		t.Run(name, func(t *testing.T) {
+			s, c := newServiceWithOrbit(t, &noEvents{})
+			plan, err := prepare(t, s)
+			require.NoError(t, err)
+			c.mustApply(t, catalog.Op{Exclusion: &catalog.Exclusion{ID: "late", Owner: "acme", Query: "client=curl&company=Orbit"}})
+
+			_, err = s.Commit(t.Context(), plan)
+			require.NoError(t, err)
+			assertFollowed(t, c.View())
+			assert.Equal(t, "company=Nova", c.View().Exclusion("late").Followed, "followed names of the later exclusion")
+		})
+	}
 }
