@@ -32,6 +32,9 @@ func (r *reader) valuesOfEach(ctx context.Context, q Query, args ValuesOfEachArg
 	if err := check(nil, by...); err != nil {
 		return nil, err
 	}
+	if slices.Contains(by, ByOwner) {
+		return nil, fmt.Errorf("%w: an owner isn't a value that events send; use the top list by %q", ErrQuery, ByOwner)
+	}
 
 	who := r.withVariables(q)
 	switch args.Per {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/routing/event"
 )
@@ -94,4 +96,9 @@ func TestSharesOfInstallationsCountTheirLastValues(t *testing.T) {
 	by := []report.Dimension{"variable:shell", "variable:editor"}
 	each, err := report.ValuesOfEachWithShares(t.Context(), r.Override(report.ValuesKind, refuseAlone), q, by, report.PerInstallation, report.ByVersion, 1)
 	compareResults(t, "together", each["variable:shell"], one, err)
+}
+
+func TestValuesOfOwnersAreRefusedAsAWrongQuery(t *testing.T) {
+	_, err := reader(t).Values(t.Context(), report.Query{}, report.ByOwner, report.PerEvent, 1)
+	assert.ErrorIs(t, err, report.ErrQuery)
 }
