@@ -280,9 +280,12 @@ e2e-full: setup-clients $(FULL_TOOLS) $(ENGINES) e2e ## All tests: the long ones
 	go test $(LONG_TESTS) -timeout 20m -v ./scripts/e2e/load -full
 	go test $(LONG_TESTS) -timeout 20m -v ./scripts/e2e/clients -full $(if $(MATRIX),-write $(abspath $(MATRIX)))
 
+# These tests mostly wait, so more of them run at once than there are processors.
 .PHONY: chaos
-chaos: build setup-test $(patsubst %,bin/released/%/tallygate,$(PREVIOUS) d301c647) ## The long cluster tests: kills, power and network cuts, damaged files, garbage, upgrades, pairs of operations; as root. SEED=N repeats a run
-	go test $(LONG_TESTS) -timeout 120m -v ./scripts/e2e/cluster -long -seed $(SEED) -artifacts -outputdir $(CURDIR)/bin
+chaos: build setup-test $(patsubst %,bin/released/%/tallygate,$(PREVIOUS) d301c647) ## The long cluster tests: kills, power and network cuts, damaged files, garbage, upgrades, pairs of operations; as root. SEED=N repeats a run; JOBS=1 runs one test at a time; SHARD=2/3 runs the second of three parts
+	go test -c $(TEST_FLAGS) -o bin/chaos.test ./scripts/e2e/cluster
+	scripts/chaos.sh bin/chaos.test $(or $(JOBS),$$(($$(getconf _NPROCESSORS_ONLN) + 1))) $(or $(SHARD),1/1) \
+		-test.timeout 60m -test.artifacts -test.outputdir $(CURDIR)/bin -long -seed $(SEED)
 
 .PHONY: soak
 soak: build setup-test ## Half an hour of load with a fault every minute: does anything grow, get lost or count twice? As root. DURATION=2h, SEED=N
