@@ -146,6 +146,15 @@ func TestSurvivorGetsOlderEventsBackAsRecoverAdvises(t *testing.T) {
 	p := startNodePair(t, edgeFlags...)
 	p.voter.download("/dl/1.0", pairClient, 3)
 	p.survivor.Run("user", "create", "sam") // so that it has all earlier changes
+
+	// A new store is complete once it has asked all members. Otherwise, its backup fails while one of them is down.
+	harness.WaitFor(t, "the voter's store to be complete", func() error {
+		out, err := p.voter.Try("members")
+		if err == nil && !strings.Contains(out, " complete") {
+			return fmt.Errorf("got %s", out)
+		}
+		return err
+	})
 	p.voter.Kill()
 	p.survivor.Stop()
 
