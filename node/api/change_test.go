@@ -91,7 +91,7 @@ func TestChangeIsRetriedIfTheNodeIsBehind(t *testing.T) {
 	assert.Equal(t, "/dl/{version} /first /second", paths(env.catalog.View()), "routes")
 }
 
-// The node can't find the effects of a change that it holds to be invalid, so nobody could consent to them.
+// The node can't find the effects of an invalid change, so it can't ask for consent.
 func TestAChangeThatOnlyTheLeaderWouldAcceptIsRefused(t *testing.T) {
 	env := newTestEnv(t)
 	behind := &lagging{local: env.catalog.(local), stale: env.catalog.View()}

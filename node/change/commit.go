@@ -16,7 +16,7 @@ const (
 	conflictWait = 2 * time.Second
 )
 
-// Result says how much of a plan was applied.
+// Result describes the part of a plan that was applied.
 type Result struct {
 	Commands int    // that were applied; only a large file has more than one
 	Version  uint64 // of the catalog that contains them

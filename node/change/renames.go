@@ -28,7 +28,7 @@ func (s *Service) followRenames(ctx context.Context, p *Plan) (err error) {
 // withRenames returns one of a plan's commands with the updates that follow its own renames.
 //
 // The plan's updates hold only for the catalog from which it was made. Somebody may have saved an exclusion while the destinations
-// were checked, or between the commands of a large file. It would keep the old name for good, so the updates are then found again.
+// were checked, or between the commands of a large file. That exclusion would miss the rename, so withRenames recomputes them.
 func (s *Service) withRenames(ctx context.Context, p *Plan, cmd *catalog.Command) (*catalog.Command, error) {
 	view := s.Catalog.View()
 	isAsPlanned := view.Version() == p.before.Version() && len(p.commands()) == 1

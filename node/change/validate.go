@@ -83,7 +83,7 @@ func (p *Plan) refusal(errs []*catalog.Error) error {
 	return refusal
 }
 
-// IsConflict reports whether a refusal says that an object doesn't have the version that its operation expects.
+// IsConflict reports whether a refusal includes a version mismatch, which a concurrent change causes.
 func IsConflict(refusal catalog.Refusal) bool { return hasCode(refusal, catalog.CodeVersionMismatch) }
 
 func hasCode(errs []*catalog.Error, code catalog.Code) bool {
