@@ -327,27 +327,20 @@ fuzz: setup-build ## Every fuzz target for FUZZTIME each (60s)
 ##@ Measure
 
 # What a part needs besides the binary. Parts that aren't listed get everything.
-BENCH_NEEDS                  := setup-bench $(TOOLS)/caddy $(TOOLS)/goatcounter
-BENCH_NEEDS_https            := setup-bench $(TOOLS)/caddy
-BENCH_NEEDS_peers            := setup-bench $(TOOLS)/caddy
-BENCH_NEEDS_features         := setup-bench $(TOOLS)/caddy
-BENCH_NEEDS_everyday         := setup-load
-BENCH_NEEDS_size             := setup-load
-BENCH_NEEDS_backup           := setup-load
-BENCH_NEEDS_small            := setup-build
-BENCH_NEEDS_logs             := setup-logs
-BENCH_NEEDS_logs-goatcounter := $(TOOLS)/goatcounter
-BENCH_NEEDS_logs-full        := setup-build
-BENCH_NEEDS_corrections      := setup-build
-BENCH_NEEDS_restore          := setup-build
-BENCH_NEEDS_telemetry        := setup-build
-BENCH_NEEDS_companies        := setup-build
-BENCH_NEEDS_growth           := setup-build
+BENCH_NEEDS           := setup-bench $(TOOLS)/caddy $(TOOLS)/goatcounter
+BENCH_NEEDS_https     := setup-bench $(TOOLS)/caddy
+BENCH_NEEDS_features  := setup-bench $(TOOLS)/caddy
+BENCH_NEEDS_everyday  := setup-load
+BENCH_NEEDS_size      := setup-load
+BENCH_NEEDS_backup    := setup-load
+BENCH_NEEDS_small     := setup-build
+BENCH_NEEDS_logs      := setup-logs
+BENCH_NEEDS_companies := setup-build
 
 BENCH_PARTS := $(or $(subst $(comma), ,$(PART)),usual)
 
 .PHONY: bench
-bench: build $(foreach part,$(BENCH_PARTS),$(or $(BENCH_NEEDS_$(part)),$(BENCH_NEEDS))) ## Compare with a bare Go server, Caddy, nginx and others, and with BASELINE=BINARY. PART=https,everyday runs some parts; size, growth, backup, small, logs, logs-full, logs-goatcounter, corrections, restore, telemetry, companies and features run only on request. ROUNDS, TURN, EVENTS, PAIRS, JOB and SCALES set the effort
+bench: build $(foreach part,$(BENCH_PARTS),$(or $(BENCH_NEEDS_$(part)),$(BENCH_NEEDS))) ## Compare with a bare Go server, Caddy, nginx and others, and with BASELINE=BINARY. PART=https,everyday runs some parts; size, backup, small, logs, companies and features run only on request. ROUNDS, TURN, EVENTS, PAIRS, JOB and SCALES set the effort
 	go run ./scripts/bench -tallygate bin/tallygate -caddy $(TOOLS)/caddy -goatcounter $(TOOLS)/goatcounter -only "$(PART)" -job "$(JOB)" -baseline "$(BASELINE)" \
 		-rounds $(or $(ROUNDS),0) -duration $(or $(TURN),0) -events $(or $(EVENTS),0) -pairs $(or $(PAIRS),0) -scales "$(SCALES)"
 

@@ -165,7 +165,7 @@ func writeVisits(path string, lines int, over period, writeLine func(io.Writer, 
 		return err
 	}
 
-	visitors := newAudience(over.daysAgo)
+	visitors := newAudience(0)
 	start := over.first()
 	step := time.Duration(over.days) * 24 * time.Hour / time.Duration(lines)
 

@@ -53,3 +53,23 @@ func (m *meter) hasTotals() (bool, error) {
 	notices, err := m.view("/panel/backlog?owner=acme&period=1y")
 	return !strings.Contains(notices, "Totals for") && !strings.Contains(notices, "computed again"), err
 }
+
+// recordingStatus is the part of a node's status about its events and their archive.
+type recordingStatus struct {
+	Recorder struct{ Waiting int }
+	Spool    struct{ Pending int }
+	Store    struct {
+		FileEvents int `json:"file_events"`
+		Bucket     struct{ Updated, Error string }
+	}
+}
+
+func (r recordingStatus) caughtUp() bool {
+	return r.Recorder.Waiting == 0 && r.Spool.Pending == 0
+}
+
+func (p *process) recording() (recordingStatus, error) {
+	var status struct{ Recording recordingStatus }
+	err := p.call("GET", "/v1/status", nil, &status)
+	return status.Recording, err
+}

@@ -44,16 +44,10 @@ func (b *bench) backUp(events int) error {
 	}
 	defer m.stop()
 
-	start := time.Now()
-	m.measure("backup", func() error { return m.run("backup", file, "--passphrase-file", passphrase, "--require-statistics") })
-	elapsed := time.Since(start)
-	info, err := os.Stat(file)
-	if err = errors.Join(m.err, err); err != nil {
+	elapsed, err := m.timeBackup(file, passphrase)
+	if err != nil {
 		return err
 	}
-	fmt.Printf("  backup: %v, %v of CPU time, %d MB of memory in the node, a file of %d MB\n",
-		elapsed.Round(100*time.Millisecond), m.costs[0].cpu.Round(100*time.Millisecond), m.costs[0].memory/1e6, info.Size()/1e6)
-
 	if err := m.fillArchive("--archive-url", archive, "--archive-passphrase-file", passphrase); err != nil {
 		return err
 	}
@@ -63,6 +57,29 @@ func (b *bench) backUp(events int) error {
 		}
 	}
 	return b.redirectsDuringBackups(m.process, passphrase, max(b.duration, elapsed))
+}
+
+// timeBackup prints what a backup costs, and returns how long it took.
+func (m *meter) timeBackup(file, passphrase string) (time.Duration, error) {
+	before, err := m.cpu()
+	if err := errors.Join(err, m.resetPeak()); err != nil {
+		return 0, err
+	}
+
+	start := time.Now()
+	if err := m.run("backup", file, "--passphrase-file", passphrase, "--require-statistics"); err != nil {
+		return 0, err
+	}
+	elapsed := time.Since(start)
+
+	after, cpuErr := m.cpu()
+	memory, memoryErr := m.peak()
+	info, err := os.Stat(file)
+	if err := errors.Join(cpuErr, memoryErr, err); err != nil {
+		return 0, err
+	}
+	fmt.Printf("  backup: %v, %v of CPU time, %d MB of memory in the node, a file of %d MB\n", tenths(elapsed), tenths(after-before), memory/1e6, info.Size()/1e6)
+	return elapsed, nil
 }
 
 // startWithHistory starts a node with a year of events, whose totals are computed and whose old months are in files.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"html"
 	"regexp"
 	"strconv"
 	"strings"
@@ -102,4 +103,16 @@ func (set pageSet) view(m *meter) (laps []lap, err error) {
 		laps = append(laps, watch.laps...)
 	}
 	return laps, nil
+}
+
+// loadLate appends the panels that a page loads later. Like the page, it requests one after the other.
+func (m *meter) loadLate(page string, urls *regexp.Regexp) (string, error) {
+	for _, found := range urls.FindAllStringSubmatch(page, -1) {
+		panel, err := m.view(html.UnescapeString(found[1]))
+		if err != nil {
+			return "", err
+		}
+		page += panel
+	}
+	return page, nil
 }

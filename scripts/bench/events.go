@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -211,84 +209,4 @@ func (b *bench) events() error {
 		fmt.Printf("  committed events per second %.1f times those that GoatCounter accepts, CPU per event %.2f times\n", median(rates), median(costs))
 	}
 	return nil
-}
-
-// freshness measures the time from the response for an event until SQL on another node returns it,
-// under a load of 1,000 events per second.
-func (b *bench) freshness() error {
-	gossip, err := freeAddress()
-	if err != nil {
-		return err
-	}
-	node, err := startNode(b.binary, 2, "--name", "one", "--gossip-listen", gossip)
-	if err != nil {
-		return err
-	}
-	defer node.stop()
-	dir, err := os.MkdirTemp("", "tallygate-bench-")
-	if err != nil {
-		return err
-	}
-	other := &process{dir: dir, binary: b.binary}
-	if err := other.start(2, "--name", "two", "--join", gossip, "--cluster-key-file", filepath.Join(node.dir, "cluster.key")); err != nil {
-		return err
-	}
-	defer other.stop()
-
-	const rate = 1000
-	var load rateResult
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		load, err = b.sendAtRate(&collector{process: node, name: "Tallygate", method: "POST", path: "/events", body: launchEvent}, rate, 4*b.duration)
-		done <- err
-	}()
-	var lags []time.Duration
-	for i := 0; ; i++ {
-		select {
-		case err := <-done:
-			if err != nil {
-				return err
-			}
-			slices.Sort(lags)
-			fmt.Printf("freshness, from the response until visible in SQL on another node, at %.0f events/s: %d events, p50 %v, p99 %v, max %v\n",
-				float64(load.Answered)/load.Elapsed.Seconds(), len(lags), percentile(lags, 0.5), percentile(lags, 0.99), percentile(lags, 1))
-			return nil
-		default:
-		}
-		lag, err := measureVisibility(node, other, fmt.Sprintf("probe-%d", i))
-		if err != nil {
-			return err
-		}
-		lags = append(lags, lag)
-	}
-}
-
-// measureVisibility sends an event to one node and returns the time until another node has it.
-func measureVisibility(node, other *process, version string) (time.Duration, error) {
-	req, err := http.NewRequest("POST", "http://"+node.Gateway+"/events", bytes.NewReader(fmt.Appendf(nil, `{"$version":%q}`, version)))
-	if err != nil {
-		return 0, err
-	}
-	req.Host = "get.acme.test"
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return 0, err
-	}
-	if err := resp.Body.Close(); err != nil || resp.StatusCode != http.StatusOK {
-		return 0, fmt.Errorf("event not accepted: %s, %w", resp.Status, err)
-	}
-	start := time.Now()
-	for {
-		rows, err := other.count("select count(*) from events where version = '" + version + "'")
-		if err != nil {
-			return 0, err
-		}
-		if rows > 0 {
-			return time.Since(start), nil
-		}
-		if time.Since(start) > 30*time.Second {
-			return 0, fmt.Errorf("event %s is still not visible", version)
-		}
-	}
 }

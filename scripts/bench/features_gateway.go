@@ -67,7 +67,7 @@ const nginxProxy = nginxMain + `http {
 // proxiedByNginx returns the cost of a request that nginx passes to an origin.
 func (t *trial) proxiedByNginx(origin string) usage {
 	nginx := t.peerNamed("nginx")
-	nginx.http = fmt.Sprintf(nginxProxy, origin)
+	nginx.config = fmt.Sprintf(nginxProxy, origin)
 
 	proxy := must(startPeer(nginx, ""))
 	t.cleanup(proxy.stop)

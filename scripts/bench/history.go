@@ -9,23 +9,23 @@ import (
 	"time"
 )
 
-// historyEvents is the default size of the benchmarks "corrections", "restore", "telemetry" and "companies".
+// historyEvents is the default size of the benchmark "companies".
 const historyEvents = 500_000
 
 // historyEnd is the end of the newest day that can have totals. A day gets its totals an hour after it ends.
 var historyEnd = time.Now().UTC().Add(-time.Hour).Truncate(24 * time.Hour)
 
-// period is a number of whole days, which end daysAgo before historyEnd.
-type period struct{ days, daysAgo int }
+// period is a number of whole days, which end at historyEnd.
+type period struct{ days int }
 
 var (
 	lastMonth = period{days: 30}
 	lastYear  = period{days: 365}
 )
 
-func (p period) first() time.Time { return historyEnd.AddDate(0, 0, -p.daysAgo-p.days) }
+func (p period) first() time.Time { return historyEnd.AddDate(0, 0, -p.days) }
 func (p period) from() string     { return p.first().Format(time.DateOnly) }
-func (p period) to() string       { return historyEnd.AddDate(0, 0, -p.daysAgo-1).Format(time.DateOnly) }
+func (p period) to() string       { return historyEnd.AddDate(0, 0, -1).Format(time.DateOnly) }
 
 // history describes a node's data as a number of imported log lines over a period. Each binary imports its own copy, because it may
 // be unable to open another binary's data.

@@ -19,16 +19,16 @@ import (
 
 func main() {
 	tallygate := flag.String("tallygate", "bin/tallygate", "binary to measure")
-	baseline := flag.String("baseline", "", "second tallygate binary, to compare with in the parts https, everyday, logs, corrections, restore, telemetry and companies")
+	baseline := flag.String("baseline", "", "second tallygate binary, to compare with in the parts https, everyday, logs and companies")
 	pairs := flag.Int("pairs", 0, "number of additional rounds of the part https, for a confidence interval of the comparison with -baseline")
-	events := flag.Int("events", 0, "size of the parts corrections, restore, telemetry and companies (default 500000), events of the part small and lines of imports (default 1000000), and redirects of a node's turn in the part https (default 100000)")
+	events := flag.Int("events", 0, "size of the part companies (default 500000), events of the part small and lines of imports (default 1000000), and redirects of a node's turn in the part https (default 100000)")
 	inputs := flag.String("inputs", "", "write an access log, its catalog and its database of networks to this directory, instead of measuring")
 	rounds := flag.Int("rounds", 0, "number of measurements of each server (default 3; 5 in the part https)")
 	duration := flag.Duration("duration", 0, "duration of each measurement (default 5s; 10s in the part https, where -events sets the turns of nodes)")
 	caddy := flag.String("caddy", "", "binary of Caddy to compare with")
 	goatcounter := flag.String("goatcounter", "", "binary of GoatCounter to compare with")
 	only := flag.String("only", "", "run only these parts, separated by commas; an unknown name lists all")
-	job := flag.String("job", "", "of the part growth, run only the jobs whose unit starts with this, such as packages or routes; of the part features, the rows whose key starts with one of these, separated by commas")
+	job := flag.String("job", "", "of the part features, run only the rows whose key starts with one of these, separated by commas")
 	scales := flag.String("scales", "", "of the part features, the multiples of each row's size, separated by commas (default 1,10)")
 	profiles := flag.String("profiles", "", "write profiles and flame graphs to this directory, instead of measuring")
 	bare := flag.String("bare", "", "serve the bare handler on this address (this flag and those below are used by bench itself)")
@@ -106,7 +106,7 @@ type bench struct {
 	baseline           string // second Tallygate binary; may be empty
 	size               int    // events or lines; 0: the default of each part
 	caddy, goatcounter string
-	job                string // selects jobs of the parts "growth" and "features"
+	job                string // selects rows of the part "features"
 	scales             string // of the part "features"
 	rounds             int
 	duration           time.Duration
@@ -134,16 +134,9 @@ func (b *bench) choose(only string) ([]part, error) {
 	usual := []part{
 		{"https", b.https},
 		{"everyday", b.everyday},
-		{"redirects", b.redirects},
-		{"peers", b.peers},
 		{"proxies", b.proxies},
 		{"events", b.events},
-		{"freshness", b.freshness},
-		{"question", b.heavySQL},
-		{"names", b.dns},
-		{"domains", b.domains},
 		{"idle", b.idle},
-		{"overload", b.overload},
 		{"start", b.startAndIdle},
 	}
 	if only == "" {
@@ -153,15 +146,9 @@ func (b *bench) choose(only string) ([]part, error) {
 	// These take up to ten minutes each.
 	all := slices.Concat(usual, []part{
 		{"size", b.catalogSize},
-		{"growth", b.growth},
 		{"backup", b.backups},
 		{"small", b.small},
 		{"logs", b.logs},
-		{"logs-full", b.logsIntoFullStore},
-		{"logs-goatcounter", b.runGoatCounterImport},
-		{"corrections", b.corrections},
-		{"restore", b.archiveRestores},
-		{"telemetry", b.telemetry},
 		{"companies", b.companies},
 		{"features", b.features},
 	})

@@ -2,50 +2,24 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
-	"path/filepath"
 	"regexp"
 	"strings"
-	"time"
 )
 
-// meter measures what the steps of a job cost a node. After an error, it skips the remaining steps.
+// meter is a node whose commands and pages are measured.
 type meter struct {
 	*process
 	browser *http.Client // signed in as the operator
-	costs   []cost
-	err     error
-}
-
-type cost struct {
-	what         string
-	cpu          time.Duration
-	memory, disk int64 // bytes: the peak during the step, and the data directory after it
 }
 
 // meterFlags let a node reach the servers that jobs start.
 var meterFlags = []string{"--allow-private-origins"}
-
-// measureJob does a job on a new node.
-func measureJob(binary string, size int, job func(*meter, int)) ([]cost, error) {
-	node, err := startNode(binary, 2, meterFlags...)
-	if err != nil {
-		return nil, err
-	}
-	defer node.stop()
-	m := &meter{process: node}
-	if m.err = m.signIn(); m.err == nil {
-		job(m, size)
-	}
-	return m.costs, m.err
-}
 
 func (m *meter) signIn() error {
 	link, err := m.cli("user", "sign-in-link", "operator").Output()
@@ -60,57 +34,6 @@ func (m *meter) signIn() error {
 		return err
 	}
 	return resp.Body.Close()
-}
-
-func (m *meter) measure(what string, step func() error) {
-	if m.err != nil {
-		return
-	}
-	before, err := m.cpu()
-	err = errors.Join(err, m.resetPeak(), step())
-	after, cpuErr := m.cpu()
-	memory, memoryErr := m.peak()
-	m.costs = append(m.costs, cost{what, after - before, memory, m.disk()})
-	if err = errors.Join(err, cpuErr, memoryErr); err != nil {
-		m.err = fmt.Errorf("%s: %w", what, err)
-	}
-}
-
-// repeat measures a step that changes nothing. It takes the mean of several runs, because a single short step may end before any
-// garbage is collected.
-func (m *meter) repeat(what string, step func() error) {
-	const times = 10
-	m.measure(what, func() (err error) {
-		for range times {
-			err = cmp.Or(err, step())
-		}
-		return err
-	})
-	if m.err == nil {
-		m.costs[len(m.costs)-1].cpu /= times
-	}
-}
-
-func (m *meter) command(what string, args ...string) {
-	m.repeat(what, func() error { return m.run(args...) })
-}
-
-func (m *meter) page(what, path string) {
-	m.repeat(what, func() error {
-		_, err := countLines(m.browser, "http://"+m.Admin+path, "")
-		return err
-	})
-}
-
-func (m *meter) restart() {
-	if m.err == nil {
-		m.halt()
-		m.err = m.start(2, meterFlags...)
-	}
-	m.measure("start", func() error { return nil })
-	if m.err == nil {
-		m.costs[len(m.costs)-1].cpu, m.err = m.cpu() // from the beginning of the process
-	}
 }
 
 // run runs a command and discards its output.
@@ -195,16 +118,4 @@ type lineCounter int
 func (c *lineCounter) Write(p []byte) (int, error) {
 	*c += lineCounter(bytes.Count(p, []byte{'\n'}))
 	return len(p), nil
-}
-
-// disk returns the size of the data directory, but at least 10 MB, which even small jobs may take.
-// It skips files that disappear meanwhile.
-func (m *meter) disk() (bytes int64) {
-	_ = filepath.Walk(m.dir, func(_ string, info fs.FileInfo, _ error) error {
-		if info != nil {
-			bytes += info.Size()
-		}
-		return nil
-	})
-	return max(bytes, 10e6)
 }

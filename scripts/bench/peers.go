@@ -18,8 +18,7 @@ type peer struct {
 	binary string
 	args   func(dir, config string) []string
 
-	// Configurations, with the placeholders that startPeer fills in. Only the one for HTTPS has an access log, and the catalog's route.
-	http, https    string
+	config         string // with the placeholders that startPeer fills in
 	loggedRedirect string // status 302 in a line of the access log
 }
 
@@ -33,13 +32,6 @@ master_process off;
 error_log stderr crit;
 pid nginx.pid;
 events { worker_connections 1024; }
-`
-
-const nginxHTTP = nginxMain + `http {
-	access_log off;
-	keepalive_requests 100000000;
-	server { listen 127.0.0.1:$PORT; return 302 $TARGET; }
-}
 `
 
 // Before version 1.23.4, nginx offers TLS 1.3 only if ssl_protocols enables it.
@@ -68,12 +60,6 @@ const caddyGlobal = `{
 }
 `
 
-const caddyHTTP = caddyGlobal + `:$PORT {
-	bind 127.0.0.1
-	redir $TARGET 302
-}
-`
-
 // The log stays in one file, so that its lines can be counted.
 const caddyHTTPS = caddyGlobal + `:$PORT {
 	bind 127.0.0.1
@@ -94,16 +80,14 @@ func (b *bench) knownPeers() []peer {
 			name:           "nginx",
 			binary:         "nginx",
 			args:           func(dir, config string) []string { return []string{"-p", dir, "-e", "stderr", "-c", config} },
-			http:           nginxHTTP,
-			https:          nginxHTTPS,
+			config:         nginxHTTPS,
 			loggedRedirect: `" 302 `,
 		},
 		{
 			name:           "Caddy",
 			binary:         b.caddy,
 			args:           func(_, config string) []string { return []string{"run", "--adapter", "caddyfile", "--config", config} },
-			http:           caddyHTTP,
-			https:          caddyHTTPS,
+			config:         caddyHTTPS,
 			loggedRedirect: `"status":302`,
 		},
 	}
@@ -114,8 +98,7 @@ func (p peer) installed() bool {
 	return err == nil
 }
 
-// startPeer starts a peer on the core for servers. If there is a certificates directory, it uses
-// HTTPS and writes an access log.
+// startPeer starts a peer on the core for servers. Without a certificates directory, its configuration must use plain HTTP.
 func startPeer(p peer, certificates string) (*process, error) {
 	dir, err := os.MkdirTemp("", "tallygate-bench-")
 	if err != nil {
@@ -130,17 +113,16 @@ func startPeer(p peer, certificates string) (*process, error) {
 		return nil, err
 	}
 
-	scheme, template := "http://", p.http
+	scheme := "http://"
 	if certificates != "" {
-		scheme, template = "https://", p.https
+		scheme = "https://"
 	}
 	text := strings.NewReplacer(
 		"$PORT", port,
-		"$TARGET", target,
 		"$LOG", filepath.Join(dir, accessLog),
 		"$CERTIFICATE", filepath.Join(certificates, certificateFile),
 		"$KEY", filepath.Join(certificates, keyFile),
-	).Replace(template)
+	).Replace(p.config)
 	config := filepath.Join(dir, "config")
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return nil, err
@@ -182,40 +164,4 @@ func awaitServer(url string) error {
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-}
-
-// peers compares the gateway with servers that only redirect.
-func (b *bench) peers() error {
-	node, err := startNode(b.binary, 1, "--no-analytics")
-	if err != nil {
-		return err
-	}
-	defer node.stop()
-	for _, p := range b.knownPeers() {
-		if !p.installed() {
-			fmt.Printf("redirects compared with %s: skipped, not installed\n", p.name)
-			continue
-		}
-		other, err := startPeer(p, "")
-		if err != nil {
-			return err
-		}
-		var wall, cpu []float64
-		var ours, theirs sample
-		for range b.rounds {
-			if theirs, err = load(other, "/dl/1.2/linux.tgz", "", b.duration); err == nil {
-				ours, err = load(node, "/dl/1.2/linux.tgz", "", b.duration)
-			}
-			if err != nil {
-				other.stop()
-				return err
-			}
-			wall = append(wall, ours.PerSecond/theirs.PerSecond)
-			cpu = append(cpu, float64(ours.CPU)/float64(theirs.CPU))
-		}
-		other.stop()
-		fmt.Printf("redirects, gateway without analytics compared with %s: %.0f/s and %.0f/s, wall ratio %.2f; CPU per request %v and %v, ratio %.2f\n",
-			p.name, ours.PerSecond, theirs.PerSecond, median(wall), ours.CPU, theirs.CPU, median(cpu))
-	}
-	return nil
 }

@@ -254,5 +254,3 @@ func serveBare(address, certificates string) error {
 		w.WriteHeader(http.StatusFound)
 	}))
 }
-
-func startBare() (*process, error) { return startSelf(0, "-bare", "127.0.0.1:0") }

@@ -140,3 +140,11 @@ func (c *connection) send(p sendPlan, end time.Time) (err error) {
 	}
 	return err
 }
+
+// percentile returns a quantile of sorted durations.
+func percentile(sorted []time.Duration, q float64) time.Duration {
+	if len(sorted) == 0 {
+		return 0
+	}
+	return sorted[int(q*float64(len(sorted)-1))].Round(time.Microsecond)
+}

@@ -48,7 +48,7 @@ clients)
 		prometheus=promtool)
 	;;
 load) needs=(wrk util-linux=taskset) ;;
-bench) needs=(wrk nghttp2-client=h2load util-linux=taskset dnsperf nginx) ;;
+bench) needs=(wrk nghttp2-client=h2load util-linux=taskset nginx) ;;
 logs) needs=(goaccess) ;;
 pictures) needs=(chromium-headless-shell=has_browser pngquant fonts-inter=/usr/share/fonts/opentype/inter) ;;
 package) needs=(debootstrap util-linux=nsenter) ;;

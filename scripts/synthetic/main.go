@@ -26,12 +26,11 @@ func main() {
 	packages := flag.Int64("packages", 500, "number of packages")
 	companies := flag.Int64("companies", 250, "number of companies, which have a twentieth of the events")
 	owner := flag.String("owner", "acme", "owner of the packages")
-	telemetry := flag.Bool("telemetry", false, "generate events with ten variables for the package with the ID telemetry, instead of downloads")
 	flag.Parse()
 	if *to == 0 {
 		*to = *days
 	}
-	if err := insertEvents(*dir, *owner, *events, *days, *packages, *companies, *from, *to, *telemetry); err != nil {
+	if err := insertEvents(*dir, *owner, *events, *days, *packages, *companies, *from, *to); err != nil {
 		fmt.Fprintln(os.Stderr, "synthetic:", err)
 		os.Exit(1)
 	}
@@ -62,7 +61,7 @@ SELECT format('{:012x}7{:03x}8{:015x}', epoch_ms(time), epoch_us(time) % 1000 * 
 	true AS countable, 'synthetic' AS stream, '00000000-0000-4000-8000-000000000001'::UUID AS incarnation, (?::BIGINT + i)::UBIGINT AS sequence, 0 AS position
 FROM e`
 
-func insertEvents(dir, owner string, events, days, packages, companies, from, to int64, telemetry bool) error {
+func insertEvents(dir, owner string, events, days, packages, companies, from, to int64) error {
 	path := filepath.Join(dir, "analytics", "events.duckdb")
 	if _, err := os.Stat(path); err != nil {
 		return fmt.Errorf("%w: start and stop a node with this directory first", err)
@@ -79,11 +78,7 @@ func insertEvents(dir, owner string, events, days, packages, companies, from, to
 	first := start.UTC().Truncate(24*time.Hour).AddDate(0, 0, 1-int(days))
 	for day := from; day < to; day++ {
 		midnight := first.AddDate(0, 0, int(day)).UnixMicro()
-		if telemetry {
-			_, err = db.ExecContext(ctx, telemetryStatement, day, perDay, midnight, day*perDay, owner)
-		} else {
-			_, err = db.ExecContext(ctx, statement, day, perDay, midnight, perDay, packages, owner, companies, day*perDay)
-		}
+		_, err := db.ExecContext(ctx, statement, day, perDay, midnight, perDay, packages, owner, companies, day*perDay)
 		if err != nil {
 			return err
 		}
