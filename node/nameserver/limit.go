@@ -72,7 +72,6 @@ func (l *limiter) allow(to netip.Addr) bool {
 // A client that returns a valid cookie has received it, so its address isn't forged.
 type cookies struct {
 	key [16]byte
-	now func() time.Time
 }
 
 // Sizes in bytes, and limits of a cookie's age (RFC 9018, section 4.3).
@@ -85,7 +84,7 @@ const (
 )
 
 func newCookies() *cookies {
-	c := &cookies{now: time.Now}
+	c := new(cookies)
 	rand.Read(c.key[:])
 	return c
 }
@@ -93,7 +92,7 @@ func newCookies() *cookies {
 // make returns the client's cookie followed by the server's.
 func (c *cookies) make(client []byte, from netip.Addr) []byte {
 	head := [8]byte{cookieVersion}
-	binary.BigEndian.PutUint32(head[4:], uint32(c.now().Unix()))
+	binary.BigEndian.PutUint32(head[4:], uint32(time.Now().Unix()))
 	return c.sign(client, head, from)
 }
 
@@ -110,7 +109,7 @@ func (c *cookies) valid(cookie []byte, from netip.Addr) bool {
 	}
 	head := [8]byte(cookie[clientCookie : clientCookie+8])
 	// Serial number arithmetic (RFC 1982): the count of seconds starts again in 2106.
-	age := time.Duration(int32(uint32(c.now().Unix())-binary.BigEndian.Uint32(head[4:]))) * time.Second
+	age := time.Duration(int32(uint32(time.Now().Unix())-binary.BigEndian.Uint32(head[4:]))) * time.Second
 	return age <= cookieLife && age >= -cookieFuture && subtle.ConstantTimeCompare(cookie, c.sign(cookie, head, from)) == 1
 }
 

@@ -15,12 +15,16 @@ import (
 
 // The cookie is the example of RFC 9018, appendix A.1.
 func TestCookies(t *testing.T) {
-	at := time.Unix(1559731985, 0)
-	c := &cookies{now: func() time.Time { return at }}
+	const example = "2464c4abcf10c957010000005cf79f111f8130c3eee29480"
+	made, from := time.Unix(1559731985, 0), netip.MustParseAddr("198.51.100.100")
+	c := new(cookies)
 	copy(c.key[:], unhex(t, "e5e973e5a6b2a43f48e7dc849e37bfcf"))
-	from := netip.MustParseAddr("198.51.100.100")
-	cookie := c.make(unhex(t, "2464c4abcf10c957"), from)
-	assert.Equal(t, "2464c4abcf10c957010000005cf79f111f8130c3eee29480", hex.EncodeToString(cookie), "cookie of the RFC's example")
+
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(made))
+		assert.Equal(t, example, hex.EncodeToString(c.make(unhex(t, "2464c4abcf10c957"), from)), "cookie of the RFC's example")
+	})
+
 	for name, tt := range map[string]struct {
 		from  netip.Addr
 		after time.Duration
@@ -37,15 +41,14 @@ func TestCookies(t *testing.T) {
 		"another version":            {from: from, flip: 8, want: false},
 		"wrong hash":                 {from: from, flip: 23, want: false},
 	} {
-		t.Run(name, func(t *testing.T) {
-			at = time.Unix(1559731985, 0).Add(tt.after)
-			changed := append([]byte(nil), cookie...)
-			if tt.flip >= 0 {
-				changed[tt.flip] ^= 1
-			}
-			if got := c.valid(changed, tt.from); got != tt.want {
-				t.Errorf("whether the cookie is valid: got %v, want %v", got, tt.want)
-			}
+		cookie := unhex(t, example)
+		if tt.flip >= 0 {
+			cookie[tt.flip] ^= 1
+		}
+
+		synctest.Test(t, func(t *testing.T) {
+			time.Sleep(time.Until(made.Add(tt.after)))
+			assert.Equal(t, tt.want, c.valid(cookie, tt.from), "%s: whether the cookie is valid", name)
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -110,34 +111,35 @@ func TestPublicProxiesGetAHint(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			var log bytes.Buffer
-			s, now := New(tt.trusted), time.Now()
-			p := NewProxies(s, slog.New(slog.NewTextHandler(&log, nil)))
-			p.now = func() time.Time { return now }
+			synctest.Test(t, func(t *testing.T) {
+				var log bytes.Buffer
+				s := New(tt.trusted)
+				p := NewProxies(s, slog.New(slog.NewTextHandler(&log, nil)))
 
-			for i := range 2 * manyClients {
-				if i == manyClients-1 && len(p.Problems()) > 0 {
-					t.Errorf("%d clients are reported", i)
+				for i := range 2 * manyClients {
+					if i == manyClients-1 && len(p.Problems()) > 0 {
+						t.Errorf("%d clients are reported", i)
+					}
+					number := strings.NewReplacer(".N", fmt.Sprint(".", i))
+					r := requestFrom(number.Replace(tt.peer), strings.Split(number.Replace(strings.Join(tt.header, "\n")), "\n")...)
+					p.See(r, s.Resolve(r).Addr)
 				}
-				number := strings.NewReplacer(".N", fmt.Sprint(".", i))
-				r := requestFrom(number.Replace(tt.peer), strings.Split(number.Replace(strings.Join(tt.header, "\n")), "\n")...)
-				p.See(r, s.Resolve(r).Addr)
-			}
 
-			got := slicesx.Map(p.Problems(), error.Error)
-			text := strings.Join(got, "\n")
-			assert.Len(t, got, min(len(tt.want), 1), "problems")
-			assert.Contains(t, text, tt.want, "problems")
-			assert.Equal(t, len(got), strings.Count(log.String(), "\n"), "lines in the log %q", log.String())
+				got := slicesx.Map(p.Problems(), error.Error)
+				text := strings.Join(got, "\n")
+				assert.Len(t, got, min(len(tt.want), 1), "problems")
+				assert.Contains(t, text, tt.want, "problems")
+				assert.Equal(t, len(got), strings.Count(log.String(), "\n"), "lines in the log %q", log.String())
 
-			all := text + log.String()
-			assert.NotContains(t, all, "203.0.113.", "a public address is shown")
-			assert.NotContains(t, all, "198.51.100.", "a public address is shown")
+				all := text + log.String()
+				assert.NotContains(t, all, "203.0.113.", "a public address is shown")
+				assert.NotContains(t, all, "198.51.100.", "a public address is shown")
 
-			now = now.Add(publicPeriod)
-			if got := p.Problems(); len(got) > 0 {
-				t.Errorf("a day later: got %q", got)
-			}
+				time.Sleep(publicPeriod)
+				if got := p.Problems(); len(got) > 0 {
+					t.Errorf("a day later: got %q", got)
+				}
+			})
 		})
 	}
 }

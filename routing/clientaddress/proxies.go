@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/remedy"
 )
@@ -21,7 +20,6 @@ const maxProxies = 256
 type Proxies struct {
 	sources *Resolver
 	logger  *slog.Logger
-	now     func() time.Time
 	public  *publicProxies
 
 	mu   sync.Mutex // guards seen
@@ -48,7 +46,7 @@ const (
 
 // NewProxies returns a Proxies for requests that s resolves. It logs each proxy that it finds.
 func NewProxies(s *Resolver, logger *slog.Logger) *Proxies {
-	return &Proxies{sources: s, logger: logger, now: time.Now, public: newPublicProxies(), seen: map[netip.Addr]proxy{}}
+	return &Proxies{sources: s, logger: logger, public: newPublicProxies(), seen: map[netip.Addr]proxy{}}
 }
 
 // Handler returns a handler that calls [Proxies.See] for each request, and then passes the request on.
@@ -167,13 +165,13 @@ func (p *Proxies) Problems() (list []error) {
 	if found := p.with(silent); len(found) > 0 {
 		add(silent, "All clients behind a proxy without X-Forwarded-For count as one ("+strings.Join(found, ", ")+")")
 	}
-	if p.public.has(untrustedCloudflare, p.now()) {
+	if p.public.has(untrustedCloudflare) {
 		add(untrustedCloudflare, "Requests arrive through Cloudflare, and all clients behind one of its servers count as one")
 	}
-	if p.public.has(afterCloudflare, p.now()) {
+	if p.public.has(afterCloudflare) {
 		add(afterCloudflare, "Requests arrive through Cloudflare and a proxy or tunnel, and their clients count as one private address")
 	}
-	if p.public.has(untrustedPublic, p.now()) {
+	if p.public.has(untrustedPublic) {
 		add(untrustedPublic, "A public address forwards requests for many clients, which count as one")
 	}
 	return list

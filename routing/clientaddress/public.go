@@ -54,7 +54,7 @@ func (p *Proxies) count(why fault, network netip.Prefix, named netip.Addr) {
 	if !named.IsValid() || private(named) {
 		return
 	}
-	if p.public.add(why, network, named, p.now()) {
+	if p.public.add(why, network, named) {
 		p.logger.Warn("all clients behind a proxy count as one", "remedy", p.remedy(why))
 	}
 }
@@ -99,7 +99,9 @@ func newPublicProxies() *publicProxies {
 
 // add records that a network has forwarded a request for a client. It reports whether this reveals a fault that hasn't been seen
 // within [publicPeriod].
-func (p *publicProxies) add(why fault, network netip.Prefix, client netip.Addr, now time.Time) bool {
+func (p *publicProxies) add(why fault, network netip.Prefix, client netip.Addr) bool {
+	now := time.Now()
+
 	hash := maphash.Comparable(p.seed, client)
 
 	p.mu.Lock()
@@ -128,8 +130,8 @@ func (p *publicProxies) add(why fault, network netip.Prefix, client netip.Addr, 
 }
 
 // has reports whether a fault was seen recently.
-func (p *publicProxies) has(why fault, now time.Time) bool {
+func (p *publicProxies) has(why fault) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return now.Sub(p.found[why]) < publicPeriod
+	return time.Since(p.found[why]) < publicPeriod
 }

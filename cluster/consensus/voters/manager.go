@@ -80,7 +80,6 @@ type Manager struct {
 	opts    Options
 	log     *slog.Logger
 	metrics *metrics
-	now     func() time.Time
 
 	// Used only by Run:
 	group    Group
@@ -99,7 +98,7 @@ type failure struct {
 func NewManager(opts Options) (*Manager, error) {
 	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	opts.Planner.Grace = cmp.Or(opts.Planner.Grace, DefaultGrace)
-	m := &Manager{opts: opts, log: logger.With("component", "voters"), now: time.Now}
+	m := &Manager{opts: opts, log: logger.With("component", "voters")}
 	var err error
 	if m.metrics, err = newMetrics(opts.Registerer); err != nil {
 		return nil, fmt.Errorf("register metrics of voters: %w", err)
@@ -112,7 +111,7 @@ func (m *Manager) Duty() consensus.Duty { return consensus.Duty{Name: "voters", 
 
 // Run plans and takes steps until ctx ends, whose error it returns.
 func (m *Manager) Run(ctx context.Context, term uint64) error {
-	now := m.now()
+	now := time.Now()
 	m.group = m.opts.Group()
 	m.began = now
 	m.changed = now
@@ -147,7 +146,7 @@ func (m *Manager) plan(ctx context.Context, term uint64) bool {
 		return false // at the first start, the leader is not in the catalog yet
 	}
 
-	step := m.opts.Planner.Plan(members, m.group.Servers(), m.changed, m.now())
+	step := m.opts.Planner.Plan(members, m.group.Servers(), m.changed, time.Now())
 	if step.Action == Nothing {
 		if step.Reason != m.reason && len(members) > 1 { // a single node has no choice to explain
 			m.reason = step.Reason
@@ -170,7 +169,7 @@ func (m *Manager) plan(ctx context.Context, term uint64) bool {
 		return false
 	}
 
-	m.changed = m.now()
+	m.changed = time.Now()
 	if step.Action == Promote {
 		delete(m.failures, step.NodeID)
 	}
@@ -186,7 +185,7 @@ func (m *Manager) candidates() []Candidate {
 		if !c.Alive && c.Since.Before(m.began) {
 			c.Since = m.began
 		}
-		if f := m.failures[c.ID]; f != nil && m.now().Before(f.until) {
+		if f := m.failures[c.ID]; f != nil && time.Now().Before(f.until) {
 			c.Resting = true
 		}
 	}
@@ -196,7 +195,7 @@ func (m *Manager) candidates() []Candidate {
 // failed makes the planner skip a candidate for a while. For a future voter, the pause doubles with each failure.
 func (m *Manager) failed(step Step) {
 	if step.Action == Transfer { // each attempt blocks catalog changes, so try another voter next
-		m.failures[step.NodeID] = &failure{pause: minRetry, until: m.now().Add(minRetry)}
+		m.failures[step.NodeID] = &failure{pause: minRetry, until: time.Now().Add(minRetry)}
 		return
 	}
 	if step.Action != AddNonvoter && step.Action != Promote {
@@ -209,7 +208,7 @@ func (m *Manager) failed(step Step) {
 		m.failures[step.NodeID] = f
 	}
 	f.pause = min(2*f.pause, maxRetry)
-	f.until = m.now().Add(f.pause)
+	f.until = time.Now().Add(f.pause)
 }
 
 // execute carries out a step.
@@ -279,9 +278,9 @@ var errStalled = errors.New("the node did not catch up in time")
 // awaitCaughtUp waits until a node keeps up with the log.
 func (m *Manager) awaitCaughtUp(ctx context.Context, id string) error {
 	var last, lastBytes uint64
-	started := m.now()
-	progressed := m.now()
-	began := m.now()
+	started := time.Now()
+	progressed := time.Now()
+	began := time.Now()
 	target := m.group.Status().CommitIndex
 	var failed error
 
@@ -293,20 +292,20 @@ func (m *Manager) awaitCaughtUp(ctx context.Context, id string) error {
 		switch {
 		case err != nil:
 			failed = err
-		case index >= target && m.now().Sub(began) < keepsUp:
+		case index >= target && time.Since(began) < keepsUp:
 			return nil
 		case index >= target:
-			began = m.now()
-			progressed = m.now()
+			began = time.Now()
+			progressed = time.Now()
 			target = m.group.Status().CommitIndex
 		case index > last || bytes > lastBytes:
 			last, lastBytes = index, bytes
-			progressed = m.now()
+			progressed = time.Now()
 			failed = nil
 		}
 
-		stalled := m.now().Sub(progressed) >= stallTimeout
-		if stalled || m.now().Sub(started) >= catchUpTimeout {
+		stalled := time.Since(progressed) >= stallTimeout
+		if stalled || time.Since(started) >= catchUpTimeout {
 			return errors.Join(fmt.Errorf("%w: it is at index %d of %d", errStalled, last, target), failed)
 		}
 	}

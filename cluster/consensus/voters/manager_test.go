@@ -317,15 +317,18 @@ func TestStepsAreCounted(t *testing.T) {
 }
 
 func TestPromotionEndsThePausesOfACandidate(t *testing.T) {
-	s := &fakeCluster{applied: func(int) (uint64, error) { return 0, nil }}
-	_, s.members, s.servers = parseCluster("*a@r1 +b@r1 -c@r1")
-	m, err := NewManager(Options{Planner: Planner{Self: "a"}, Cluster: s})
-	require.NoError(t, err)
-	m.group, m.now, m.failures = s, func() time.Time { return noon }, map[string]*failure{"c": {pause: maxRetry}}
-	m.failed(Step{Action: Remove, NodeID: "b"}) // a failed removal doesn't count against the node as a candidate
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(noon))
+		s := &fakeCluster{applied: func(int) (uint64, error) { return 0, nil }}
+		_, s.members, s.servers = parseCluster("*a@r1 +b@r1 -c@r1")
+		m, err := NewManager(Options{Planner: Planner{Self: "a"}, Cluster: s})
+		require.NoError(t, err)
+		m.group, m.failures = s, map[string]*failure{"c": {pause: maxRetry}}
+		m.failed(Step{Action: Remove, NodeID: "b"}) // a failed removal doesn't count against the node as a candidate
 
-	tookStep := m.plan(t.Context(), 7)
-	assert.True(t, tookStep, "the manager must complete a step; its calls were %q", s.calls)
-	assert.Empty(t, m.failures, "remembered failures after the calls %q", s.calls)
-	assert.WithinDuration(t, noon, m.changed, 0, "time of the last change after the calls %q", s.calls)
+		tookStep := m.plan(t.Context(), 7)
+		assert.True(t, tookStep, "the manager must complete a step; its calls were %q", s.calls)
+		assert.Empty(t, m.failures, "remembered failures after the calls %q", s.calls)
+		assert.WithinDuration(t, time.Now(), m.changed, 0, "time of the last change after the calls %q", s.calls)
+	})
 }

@@ -2,6 +2,7 @@ package container
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
@@ -29,12 +30,15 @@ func TestChartsAreToldFromImagesByTheirManifests(t *testing.T) {
 			for tag, pushed := range tt.pushed {
 				b.pushDirect(t, "acme/"+name+":"+tag, pushed)
 			}
-			contents := newGateway(t, host()).NewContents()
-			defer contents.Close(t.Context())
 
-			p := &catalog.Package{Owner: "acme", Image: new(b.image("acme/" + name))}
-			testwait.Until(t, "the content is known", func() bool { return contents.Of(p).IsKnown })
-			assert.Equal(t, tt.want, contents.Of(p))
+			synctest.Test(t, func(t *testing.T) { // lookups have a rate limit
+				contents := simulate(Options{}, b.open.ServeHTTP).NewContents()
+				defer contents.Close(t.Context())
+
+				p := &catalog.Package{Owner: "acme", Image: new(b.image("acme/" + name))}
+				testwait.Until(t, "the content is known", func() bool { return contents.Of(p).IsKnown })
+				assert.Equal(t, tt.want, contents.Of(p))
+			})
 		})
 	}
 }

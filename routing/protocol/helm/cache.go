@@ -30,7 +30,6 @@ type Indexes struct {
 	client *origin.Client
 	cache  *origin.Cache[string, fetched] // by URL
 	logger *slog.Logger
-	now    func() time.Time
 }
 
 // fetched is an origin's response.
@@ -41,9 +40,9 @@ type fetched struct {
 
 // New returns an Indexes that fetches through transport, which follows no redirects.
 func New(transport http.RoundTripper, logger *slog.Logger) *Indexes {
-	c := &Indexes{client: origin.NewClient(transport, origin.Policy{PerHost: maxPerHost}), logger: logger, now: time.Now}
+	c := &Indexes{client: origin.NewClient(transport, origin.Policy{PerHost: maxPerHost}), logger: logger}
 	c.cache = origin.NewCache(origin.CacheOptions[string, fetched]{
-		Limit: maxCachedBytes, Pause: retryAfter, Now: func() time.Time { return c.now() },
+		Limit: maxCachedBytes, Pause: retryAfter,
 		Size: func(at string, f fetched) int64 {
 			size := len(at) + 2<<10
 			if f.index != nil {
@@ -83,7 +82,7 @@ func (c *Indexes) get(ctx context.Context, at string, maxAge, waitAgain time.Dur
 	known := c.cache.Entry(at)
 	wait := firstWait
 	switch {
-	case c.now().Sub(known.Checked) < maxAge:
+	case time.Since(known.Checked) < maxAge:
 		return known.Value.index, nil
 	case known.Value.index != nil:
 		wait = refreshWait

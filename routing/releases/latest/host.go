@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/versioning"
@@ -183,7 +184,7 @@ func (v *Versions) newest(ctx context.Context, p *project) (string, error) {
 // highest returns the highest version of a product that shares its repository with others, or else "". The release that such a
 // repository calls the latest may belong to any product, and is often just the most recently published.
 func (v *Versions) highest(ctx context.Context, p *project, f file, known string) (string, error) {
-	tags, _, err := p.Project.Feed(ctx, v.client, v.now())
+	tags, _, err := p.Project.Feed(ctx, v.client, time.Now())
 	if err != nil || !p.Shares(tags) {
 		return "", err
 	}
@@ -206,7 +207,7 @@ func isPreRelease(version string) bool {
 
 // stableBefore returns the highest stable version below a pre-release that the host calls the latest, or "".
 func (v *Versions) stableBefore(ctx context.Context, p *project, pre, known string) (string, error) {
-	tags, _, feedErr := p.Project.Feed(ctx, v.client, v.now())
+	tags, _, feedErr := p.Project.Feed(ctx, v.client, time.Now())
 
 	// If the route adds no prefix to the tag, its versions are whole tags, which may belong to other products.
 	prefix, limit := versioning.SplitTag(pre)
@@ -256,7 +257,7 @@ func (v *Versions) searchPages(ctx context.Context, p *project, tags []string, c
 
 // releases returns the versions in the feed of a project, the highest first. It returns nil if there is no feed.
 func (v *Versions) releases(ctx context.Context, p *project) ([]string, error) {
-	tags, _, err := p.Project.Feed(ctx, v.client, v.now())
+	tags, _, err := p.Project.Feed(ctx, v.client, time.Now())
 	if tags == nil {
 		return nil, err
 	}

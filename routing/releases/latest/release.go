@@ -32,7 +32,7 @@ func (v *Versions) release(ctx context.Context, p *project, f file, newest strin
 	v.mu.Lock()
 	known, _ := v.projects.Get(p.key())
 	v.mu.Unlock()
-	now := v.now()
+	now := time.Now()
 	switch {
 	case known == nil:
 		known = new(release)

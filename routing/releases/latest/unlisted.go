@@ -23,7 +23,7 @@ type step struct {
 // appear in the list.
 func (v *Versions) withChecksums(ctx context.Context, known releases.Known, f file, release *releases.Release) string {
 	version := versionOf(known, release)
-	if !release.MayGetFiles(v.now()) {
+	if !release.MayGetFiles(time.Now()) {
 		return version
 	}
 
@@ -37,7 +37,7 @@ func (v *Versions) withChecksums(ctx context.Context, known releases.Known, f fi
 	}
 
 	since, _ := v.incompleteSince(ctx, step{subject, versionOf(known, before), version}) // without an answer, the list decides
-	if v.now().Sub(since) < uploadTime {
+	if time.Since(since) < uploadTime {
 		return versionOf(known, before)
 	}
 	return version
@@ -61,7 +61,7 @@ func (v *Versions) withListedFiles(ctx context.Context, known releases.Known, f 
 // if nothing is missing. answered is false if no lookup has succeeded yet.
 func (v *Versions) incompleteSince(ctx context.Context, s step) (since time.Time, answered bool) {
 	e := v.steps.Entry(s)
-	if v.now().Before(e.Until) {
+	if time.Now().Before(e.Until) {
 		return e.Value, true
 	}
 
@@ -74,7 +74,7 @@ func (v *Versions) incompleteSince(ctx context.Context, s step) (since time.Time
 		if !loses {
 			return time.Time{}, uploadTime, err
 		}
-		return cmp.Or(first, v.now()), refreshAfter, nil
+		return cmp.Or(first, time.Now()), refreshAfter, nil
 	}) // after a failure, the last answer stays
 	return e.Value, !e.Checked.IsZero()
 }
