@@ -5,12 +5,12 @@ import (
 	"context"
 	"crypto/ed25519"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/keys"
+	"github.com/tallygate/tallygate/cluster/lib/waitlock"
 	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -24,7 +24,7 @@ type admissions struct {
 	// format is held for reading while a node's record is proposed, and for writing while the catalog's format is raised.
 	// Otherwise, the leader could find that all members read a newer format, admit B of the previous
 	// release, and then switch to a format that B can't read.
-	format sync.RWMutex
+	format waitlock.Mutex
 }
 
 // handleJoin handles the request of a node that has proven to have the cluster key. The leader

@@ -10,21 +10,23 @@ import (
 
 func TestANodeLearnsWhetherMembersReachIt(t *testing.T) {
 	t.Parallel()
-	member, other := newPair(t)
+	testwait.Simulate(t, func(t *testing.T) {
+		member, other := newPair(t)
 
-	testwait.Until(t, "a call that fails", func() bool {
-		if other.askForCallBack(t.Context(), "127.0.0.1:1") {
-			t.Error("the node would stop asking, although no member has reached it")
+		testwait.Until(t, "a call that fails", func() bool {
+			if other.askForCallBack(t.Context(), "127.0.0.1:1") {
+				t.Error("the node would stop asking, although no member has reached it")
+			}
+			return other.Unreachable() != nil && member.Unreachable() != nil
+		})
+
+		member.noteCallBack(member.opts.Name, callBackRequest{ID: "third"}, true)
+		if member.Unreachable() == nil {
+			t.Error("a call to a third node has ended the problem")
 		}
-		return other.Unreachable() != nil && member.Unreachable() != nil
+
+		testwait.Until(t, "a call that arrives", func() bool { return other.askForCallBack(t.Context(), other.address) })
+		require.NoError(t, other.Unreachable())
+		require.NoError(t, member.Unreachable())
 	})
-
-	member.noteCallBack(member.opts.Name, callBackRequest{ID: "third"}, true)
-	if member.Unreachable() == nil {
-		t.Error("a call to a third node has ended the problem")
-	}
-
-	testwait.Until(t, "a call that arrives", func() bool { return other.askForCallBack(t.Context(), other.address) })
-	require.NoError(t, other.Unreachable())
-	require.NoError(t, member.Unreachable())
 }

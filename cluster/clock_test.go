@@ -36,27 +36,29 @@ func TestClocksAreComparedWithTheMedian(t *testing.T) {
 
 func TestOneWrongClockKeepsNobodyOut(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, "eu", "us")
-	opts := joinOptions(t, nodes[0], "wrong", "ap")
-	late := start(t, opts)
-	awaitStable(t, append(nodes, late), 3)
-	late.stop()
-	late = late.restart(func(o *Options) { o.clockError = -26 * time.Hour })
-	awaitStable(t, append(nodes, late), 3)
-	testwait.For(t, "all clocks to be compared", func() error {
-		if off, known := late.ClockOffset(testContext(t)); !known || (off+26*time.Hour).Abs() > time.Hour {
-			return errors.New("the wrong clock is off by " + off.String())
+	testwait.Simulate(t, func(t *testing.T) {
+		nodes := newCluster(t, "eu", "us")
+		opts := joinOptions(t, nodes[0], "wrong", "ap")
+		late := start(t, opts)
+		awaitStable(t, append(nodes, late), 3)
+		late.stop()
+		late = late.restart(func(o *Options) { o.clockError = -26 * time.Hour })
+		awaitStable(t, append(nodes, late), 3)
+		testwait.For(t, "all clocks to be compared", func() error {
+			if off, known := late.ClockOffset(testContext(t)); !known || (off+26*time.Hour).Abs() > time.Hour {
+				return errors.New("the wrong clock is off by " + off.String())
+			}
+			if off, known := nodes[1].ClockOffset(testContext(t)); !known || off.Abs() > time.Hour {
+				return errors.New("a right clock is off by " + off.String())
+			}
+			return nil
+		})
+		if err := late.tryJoin(t, func(in *rpc.JoinRequest) { in.Name = "right" }); err != nil {
+			t.Errorf("a node with the right time can't join through a member with a wrong clock: %v", err)
 		}
-		if off, known := nodes[1].ClockOffset(testContext(t)); !known || off.Abs() > time.Hour {
-			return errors.New("a right clock is off by " + off.String())
+		err := late.tryJoin(t, func(in *rpc.JoinRequest) { in.Clock = in.Clock.Add(-26 * time.Hour) })
+		if rpc.CodeOf(err) != rpc.CodeClockOff {
+			t.Errorf("a node that is as wrong as the member it joins through: got %v", err)
 		}
-		return nil
 	})
-	if err := late.tryJoin(t, func(in *rpc.JoinRequest) { in.Name = "right" }); err != nil {
-		t.Errorf("a node with the right time can't join through a member with a wrong clock: %v", err)
-	}
-	err := late.tryJoin(t, func(in *rpc.JoinRequest) { in.Clock = in.Clock.Add(-26 * time.Hour) })
-	if rpc.CodeOf(err) != rpc.CodeClockOff {
-		t.Errorf("a node that is as wrong as the member it joins through: got %v", err)
-	}
 }

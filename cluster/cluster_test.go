@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,29 +20,12 @@ import (
 	"github.com/tallygate/tallygate/cluster/member"
 )
 
-// node is a member of a cluster within the test process. It uses real sockets.
+// node is a member of a cluster within the test process, on [loopback].
 type node struct {
 	*Cluster
 	t    *testing.T
 	opts Options
 	stop func()
-}
-
-var ports atomic.Int32
-
-// freeAddress returns an address that a node can use again after a restart. Its port is below the
-// range that systems assign for port 0, so that no other process gets it in the meantime.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	for range 1000 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 10_000+(os.Getpid()*50+int(ports.Add(1)))%20_000)
-		if l, err := net.Listen("tcp", addr); err == nil {
-			l.Close()
-			return addr
-		}
-	}
-	t.Fatal("no free port")
-	return ""
 }
 
 func testOptions(t *testing.T, name string) Options {
@@ -54,8 +35,7 @@ func testOptions(t *testing.T, name string) Options {
 	}
 	return Options{
 		Dir: t.TempDir(), NodeID: catalog.NewID(), Name: name, Region: "eu", Version: "test",
-		GossipListen: freeAddress(t), ClusterListen: freeAddress(t), Logger: logger,
-		settle: 100 * time.Millisecond, stable: time.Second,
+		GossipListen: loopback.FreeAddress(), ClusterListen: loopback.FreeAddress(), Logger: logger,
 	}
 }
 
@@ -93,6 +73,7 @@ func tryStart(t *testing.T, opts Options, without ...string) (*node, error) {
 		if err := c.Close(context.Background()); err != nil {
 			t.Errorf("close %s: %v", opts.Name, err)
 		}
+		time.Sleep(time.Millisecond) // raft names a snapshot after its millisecond, and closing takes no simulated time
 	}
 	t.Cleanup(n.stop)
 	return n, nil
@@ -236,7 +217,7 @@ func TestFirstNodeIsReadyImmediately(t *testing.T) {
 	n.write("acme")
 	n.stop()
 
-	n = n.restart(func(o *Options) { o.Name, o.Region, o.ClusterListen = "renamed", "us", freeAddress(t) })
+	n = n.restart(func(o *Options) { o.Name, o.Region, o.ClusterListen = "renamed", "us", loopback.FreeAddress() })
 	self := n.View().NodeByID(n.ID())
 	assert.Equal(t, "renamed", self.Name, "name in the catalog after a move")
 	assert.Equal(t, "us", self.Region, "region in the catalog after a move")
@@ -257,21 +238,23 @@ func TestFirstNodeIsReadyImmediately(t *testing.T) {
 
 func TestAllNodesAcceptWrites(t *testing.T) {
 	t.Parallel()
-	nodes := threeVoters(t)
-	for i, n := range nodes {
-		n.write(fmt.Sprintf("org-%d", i))
-	}
-	awaitStable(t, nodes, 3)
-	leader := awaitLeader(t, nodes)
-	rest := others(nodes, leader)
-	leader.stop()
-	for i, n := range rest {
-		n.write(fmt.Sprintf("after-%d", i))
-	}
-	back := leader.restart(nil)
-	all := append(rest, back)
-	awaitStable(t, all, 3)
-	back.write("back")
+	testwait.Simulate(t, func(t *testing.T) {
+		nodes := threeVoters(t)
+		for i, n := range nodes {
+			n.write(fmt.Sprintf("org-%d", i))
+		}
+		awaitStable(t, nodes, 3)
+		leader := awaitLeader(t, nodes)
+		rest := others(nodes, leader)
+		leader.stop()
+		for i, n := range rest {
+			n.write(fmt.Sprintf("after-%d", i))
+		}
+		back := leader.restart(nil)
+		all := append(rest, back)
+		awaitStable(t, all, 3)
+		back.write("back")
+	})
 }
 
 // threeVoters returns a stable cluster with a voter in each of three regions.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/text"
+	"github.com/tallygate/tallygate/cluster/lib/waitlock"
 	"github.com/tallygate/tallygate/cluster/member"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
@@ -47,7 +47,7 @@ type departed struct {
 type departures struct {
 	// mu is held for a whole departure, even while the leader waits for other nodes. Suppose that B and C hold the only copies of
 	// some events, and both ask to leave. If the leader checked C before B had left, each would count on the other's copy.
-	mu sync.Mutex
+	mu waitlock.Mutex
 
 	// The departure in progress writes these, and the duty "voters" reads them.
 	outgoing  outgoingNode           // must not be made a voter
@@ -56,8 +56,8 @@ type departures struct {
 
 // outgoingNode is the node that the leader is taking out of the cluster.
 type outgoingNode struct {
-	mu sync.Mutex // guards id; also held while any node is being made a voter
-	id string     // empty while no node is being taken out
+	mu waitlock.Mutex // guards id; also held while any node is being made a voter
+	id string         // empty while no node is being taken out
 }
 
 func (o *outgoingNode) set(id string) {

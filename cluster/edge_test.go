@@ -52,50 +52,54 @@ func TestMemberCannotMakeItselfAVoter(t *testing.T) {
 // The presumed leader receives proposals of others, and its responses are trusted.
 func TestOnlyVotersAreAcceptedAsLeader(t *testing.T) {
 	t.Parallel()
-	first := start(t, testOptions(t, "n1"))
-	var others []*node
-	for _, name := range []string{"edge", "n2"} {
-		n := joinWithoutVote(t, first, name)
-		others = append(others, n)
-	}
-	edge, n := others[0], others[1]
-	n.write("acme")
-	edge.announceLead(math.MaxUint64)
-	testwait.For(t, "the announcement to arrive", func() error {
-		m, _ := n.gossip.Member(edge.opts.NodeID)
-		if m.Extra[factLeads] == 0 {
-			return errors.New("not yet")
+	testwait.Simulate(t, func(t *testing.T) {
+		first := start(t, testOptions(t, "n1"))
+		var others []*node
+		for _, name := range []string{"edge", "n2"} {
+			n := joinWithoutVote(t, first, name)
+			others = append(others, n)
 		}
-		n.learnLeader(m)
-		return nil
+		edge, n := others[0], others[1]
+		n.write("acme")
+		edge.announceLead(math.MaxUint64)
+		testwait.For(t, "the announcement to arrive", func() error {
+			m, _ := n.gossip.Member(edge.opts.NodeID)
+			if m.Extra[factLeads] == 0 {
+				return errors.New("not yet")
+			}
+			n.learnLeader(m)
+			return nil
+		})
+		if n.Leader() == edge.opts.NodeID {
+			t.Error("a nonvoter was accepted as the leader")
+		}
+		n.write("later")
+
+		// After a forged leader has failed, the true one is accepted, even in a lower term.
+		var l leader
+		l.learn("forged", math.MaxUint64)
+		l.suspect("forged")
+		l.learn("true", 7)
+
+		id, term, _ := l.current()
+		assert.Equal(t, "true", id, "leader after the forged one has failed")
+		assert.EqualValues(t, 7, term, "term after the forged leader has failed")
 	})
-	if n.Leader() == edge.opts.NodeID {
-		t.Error("a nonvoter was accepted as the leader")
-	}
-	n.write("later")
-
-	// After a forged leader has failed, the true one is accepted, even in a lower term.
-	var l leader
-	l.learn("forged", math.MaxUint64)
-	l.suspect("forged")
-	l.learn("true", 7)
-
-	id, term, _ := l.current()
-	assert.Equal(t, "true", id, "leader after the forged one has failed")
-	assert.EqualValues(t, 7, term, "term after the forged leader has failed")
 }
 
 func TestSuspectedLeaderIsFoundAgain(t *testing.T) {
 	t.Parallel()
-	first := start(t, testOptions(t, "n1"))
-	edge := joinWithoutVote(t, first, "edge")
-	edge.write("acme")
-	edge.leader.suspect(first.opts.NodeID)
-	testwait.For(t, "the leader to be known", func() error {
-		if id := edge.Leader(); id != first.opts.NodeID {
-			return fmt.Errorf("the leader is %q", id)
-		}
-		return nil
+	testwait.Simulate(t, func(t *testing.T) {
+		first := start(t, testOptions(t, "n1"))
+		edge := joinWithoutVote(t, first, "edge")
+		edge.write("acme")
+		edge.leader.suspect(first.opts.NodeID)
+		testwait.For(t, "the leader to be known", func() error {
+			if id := edge.Leader(); id != first.opts.NodeID {
+				return fmt.Errorf("the leader is %q", id)
+			}
+			return nil
+		})
 	})
 }
 
@@ -112,26 +116,28 @@ func TestRotationWaitsForTheLeadersOwnKey(t *testing.T) {
 
 func TestCertificateAndCatalogDecideWhatAPeerMayDo(t *testing.T) {
 	t.Parallel()
-	n := start(t, testOptions(t, "n1"))
-	n.joined.mu.Lock()
-	n.joined.votes = []string{"voter", "future"}
-	n.joined.mu.Unlock()
-	issuer, to := keystest.Cluster{Key: n.ring.Key(), Authority: n.ring.Authority()}, rpc.Peer{ID: n.ID(), Address: n.ClusterAddress()}
-	for id, code := range map[string]string{"voter": "", "former": rpc.CodeForbidden, "future": rpc.CodeForbidden} {
-		ring := issuer.Ring(t, id, id != "future")
-		client := rpc.NewClient(rpc.ClientOptions{Keyring: ring})
-		defer client.Close()
-		call := func() error { return client.Call(testContext(t), to, pathAuthorities, nil, nil) }
-		testwait.Until(t, "the response to "+id, func() bool { err := call(); return rpc.CodeOf(err) == code && (code != "" || err == nil) })
+	testwait.Simulate(t, func(t *testing.T) {
+		n := start(t, testOptions(t, "n1"))
+		n.joined.mu.Lock()
+		n.joined.votes = []string{"voter", "future"}
+		n.joined.mu.Unlock()
+		issuer, to := keystest.Cluster{Key: n.ring.Key(), Authority: n.ring.Authority()}, rpc.Peer{ID: n.ID(), Address: n.ClusterAddress()}
+		for id, code := range map[string]string{"voter": "", "former": rpc.CodeForbidden, "future": rpc.CodeForbidden} {
+			ring := issuer.Ring(t, id, id != "future")
+			client := rpc.NewClient(rpc.ClientOptions{Keyring: ring, Dial: dial})
+			defer client.Close()
+			call := func() error { return client.Call(testContext(t), to, pathAuthorities, nil, nil) }
+			testwait.Until(t, "the response to "+id, func() bool { err := call(); return rpc.CodeOf(err) == code && (code != "" || err == nil) })
 
-		shown := tls.ConnectionState{PeerCertificates: []*x509.Certificate{ring.Certificate()}}
-		require.NoError(t, errors.Join(n.ServerTLS().VerifyConnection(shown), n.ClientTLS(id).VerifyConnection(shown)))
-		assert.ErrorContains(t, n.ClientTLS("other").VerifyConnection(shown), "instead of node other")
+			shown := tls.ConnectionState{PeerCertificates: []*x509.Certificate{ring.Certificate()}}
+			require.NoError(t, errors.Join(n.ServerTLS().VerifyConnection(shown), n.ClientTLS(id).VerifyConnection(shown)))
+			assert.ErrorContains(t, n.ClientTLS("other").VerifyConnection(shown), "instead of node other")
 
-		result, err := n.commit(testContext(t), n.command(catalog.Op{Node: listed(id, id, catalog.NodeRemoved)}))
-		require.NoError(t, errors.Join(err, result.Err()))
-		assert.ErrorContains(t, n.ServerTLS().VerifyConnection(shown), errRemoved.Error())
-		assert.ErrorContains(t, n.ClientTLS(id).VerifyConnection(shown), errRemoved.Error())
-		testwait.Until(t, "its connection to be closed", func() bool { err := call(); return err != nil && rpc.CodeOf(err) == "" })
-	}
+			result, err := n.commit(testContext(t), n.command(catalog.Op{Node: listed(id, id, catalog.NodeRemoved)}))
+			require.NoError(t, errors.Join(err, result.Err()))
+			assert.ErrorContains(t, n.ServerTLS().VerifyConnection(shown), errRemoved.Error())
+			assert.ErrorContains(t, n.ClientTLS(id).VerifyConnection(shown), errRemoved.Error())
+			testwait.Until(t, "its connection to be closed", func() bool { err := call(); return err != nil && rpc.CodeOf(err) == "" })
+		}
+	})
 }

@@ -93,11 +93,13 @@ func TestNewClusterHasTheNewestFormat(t *testing.T) {
 
 func TestLeaderRaisesAnOldCatalogUnaskedAndNoFurther(t *testing.T) {
 	t.Parallel()
-	n := startInFormat(t, testOptions(t, "n1"), 1)
-	testwait.Until(t, "the format of the previous release", func() bool { return n.View().Format() == catalog.OldestFormat })
+	testwait.Simulate(t, func(t *testing.T) {
+		n := startInFormat(t, testOptions(t, "n1"), 1)
+		testwait.Until(t, "the format of the previous release", func() bool { return n.View().Format() == catalog.OldestFormat })
 
-	n.write("acme")
-	assert.Equal(t, catalog.OldestFormat, n.View().Format(), "format after an ordinary change")
+		n.write("acme")
+		assert.Equal(t, catalog.OldestFormat, n.View().Format(), "format after an ordinary change")
+	})
 }
 
 func TestAbsentMemberBlocksOnlyTheNewestFormat(t *testing.T) {
@@ -114,35 +116,39 @@ func TestAbsentMemberBlocksOnlyTheNewestFormat(t *testing.T) {
 
 func TestUpgradedMemberThatIsDownDoesNotBlockTheNewestFormatAfterARestart(t *testing.T) {
 	t.Parallel()
-	first := startInFormat(t, testOptions(t, "n1"), catalog.OldestFormat)
-	edge := joinWithoutVote(t, first, "n2")
-	testwait.Until(t, "the stored format of n2", func() bool { return first.peers.get(edge.ID()).Format == catalog.Format })
-	stopAll(edge, first)
+	testwait.Simulate(t, func(t *testing.T) {
+		first := startInFormat(t, testOptions(t, "n1"), catalog.OldestFormat)
+		edge := joinWithoutVote(t, first, "n2")
+		testwait.Until(t, "the stored format of n2", func() bool { return first.peers.get(edge.ID()).Format == catalog.Format })
+		stopAll(edge, first)
 
-	require.NoError(t, first.restart(nil).proposeInNewestFormat("acme"))
+		require.NoError(t, first.restart(nil).proposeInNewestFormat("acme"))
+	})
 }
 
 // The first command of a newer format raises the format of the catalog, but only if all members can
 // read it.
 func TestNewerFormatWaitsForAllMembers(t *testing.T) {
 	t.Parallel()
-	first := startInFormat(t, testOptions(t, "n1"), catalog.OldestFormat)
-	nodes := []*node{first, start(t, joinOptions(t, first, "n2", "us")), start(t, joinOptions(t, first, "n3", "ap"))}
-	awaitStable(t, nodes, 3)
+	testwait.Simulate(t, func(t *testing.T) {
+		first := startInFormat(t, testOptions(t, "n1"), catalog.OldestFormat)
+		nodes := []*node{first, start(t, joinOptions(t, first, "n2", "us")), start(t, joinOptions(t, first, "n3", "ap"))}
+		awaitStable(t, nodes, 3)
 
-	old := nodes[2]
-	old.announce(func(m *membership.Meta) { m.Formats[1] = catalog.OldestFormat })
-	for i, n := range nodes[:2] {
-		testwait.Until(t, n.opts.Name+" to see the older format", func() bool { return !n.AllUpgraded() })
-		n.write(fmt.Sprint("ordinary", i))
-		require.ErrorContains(t, n.proposeInNewestFormat("early"), "upgrade", "%s proposed a command that %s can't read", n.opts.Name, old.opts.Name)
-	}
+		old := nodes[2]
+		old.announce(func(m *membership.Meta) { m.Formats[1] = catalog.OldestFormat })
+		for i, n := range nodes[:2] {
+			testwait.Until(t, n.opts.Name+" to see the older format", func() bool { return !n.AllUpgraded() })
+			n.write(fmt.Sprint("ordinary", i))
+			require.ErrorContains(t, n.proposeInNewestFormat("early"), "upgrade", "%s proposed a command that %s can't read", n.opts.Name, old.opts.Name)
+		}
 
-	old.announce(func(m *membership.Meta) { m.Formats[1] = catalog.Format })
-	testwait.For(t, "the command to be accepted", func() error { return first.proposeInNewestFormat("late") })
-	assert.Equal(t, catalog.Format, first.View().Format(), "format of the catalog")
-	testwait.Until(t, "all members to count as upgraded", first.AllUpgraded)
-	awaitStable(t, nodes, 3)
+		old.announce(func(m *membership.Meta) { m.Formats[1] = catalog.Format })
+		testwait.For(t, "the command to be accepted", func() error { return first.proposeInNewestFormat("late") })
+		assert.Equal(t, catalog.Format, first.View().Format(), "format of the catalog")
+		testwait.Until(t, "all members to count as upgraded", first.AllUpgraded)
+		awaitStable(t, nodes, 3)
+	})
 }
 
 // No record of a node needs a newer format, so the test sets the newer format on the command.

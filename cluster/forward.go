@@ -139,7 +139,7 @@ func (c *Cluster) whileElectable(ctx context.Context) (context.Context, context.
 		for loop.Sleep(ctx, retryMax) == nil {
 			timeout := proposeTimeout
 			if c.withoutQuorum() {
-				timeout = cmp.Or(c.opts.leaderTimeout, stuckTimeout)
+				timeout = cmp.Or(c.opts.stuckTimeout, stuckTimeout)
 			}
 
 			if c.Leader() != "" {

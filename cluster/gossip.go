@@ -17,6 +17,7 @@ func (c *Cluster) newGossip() (err error) {
 		NodeID:         c.opts.NodeID,
 		Name:           c.opts.Name,
 		Bind:           c.opts.GossipListen,
+		Listen:         listenGossip,
 		Advertise:      c.host,
 		Key:            key,
 		ClusterLabel:   key.ClusterID,

@@ -46,7 +46,7 @@ func (c *Cluster) set(t *testing.T, ops ...catalog.Op) {
 func (c *Cluster) meet(t *testing.T, meta membership.Meta) *membership.Membership {
 	t.Helper()
 	key := c.ring.Key()
-	other, err := membership.New(membership.Options{NodeID: meta.ID, Name: meta.ID, Bind: "127.0.0.1:0", Key: key, ClusterLabel: key.ClusterID, Meta: meta})
+	other, err := membership.New(membership.Options{NodeID: meta.ID, Name: meta.ID, Bind: "127.0.0.1:0", Listen: listenGossip, Key: key, ClusterLabel: key.ClusterID, Meta: meta})
 	require.NoError(t, err)
 	t.Cleanup(func() { other.Close() })
 	testwait.For(t, "gossip", func() error { return c.gossip.Contact(t.Context(), other.Address()) })

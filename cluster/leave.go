@@ -74,7 +74,7 @@ func (c *Cluster) AwaitStaying(ctx context.Context) {
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 
-	pause := cmp.Or(c.opts.leaderTimeout, departTimeout+reportTimeout)
+	pause := departTimeout + reportTimeout
 	for loop.Sleep(ctx, pause) == nil {
 		pause = searchEvery
 

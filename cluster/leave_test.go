@@ -18,84 +18,90 @@ import (
 // couldn't elect a leader, not even after the crashed one was removed.
 func TestNoVoterLeavesWhileTheOthersHaveNoMajority(t *testing.T) {
 	t.Parallel()
-	nodes := threeVoters(t)
-	leader := awaitLeader(t, nodes)
-	rest := others(nodes, leader)
-	crashed, leaving := rest[0], rest[1]
-	require.NoError(t, crashed.mux.Close()) // gossip still responds
+	testwait.Simulate(t, func(t *testing.T) {
+		nodes := threeVoters(t)
+		leader := awaitLeader(t, nodes)
+		rest := others(nodes, leader)
+		crashed, leaving := rest[0], rest[1]
+		require.NoError(t, crashed.mux.Close()) // gossip still responds
 
-	var refused *member.Refusal
-	_, err := leaving.Leave(testContext(t), true)
-	assert.ErrorAs(t, err, &refused, "leaving while another voter doesn't respond")
-	assert.ErrorContains(t, err, crashed.opts.Name+" doesn't respond", "leaving while another voter doesn't respond")
+		var refused *member.Refusal
+		_, err := leaving.Leave(testContext(t), true)
+		assert.ErrorAs(t, err, &refused, "leaving while another voter doesn't respond")
+		assert.ErrorContains(t, err, crashed.opts.Name+" doesn't respond", "leaving while another voter doesn't respond")
 
-	_, _, err = leader.Remove(testContext(t), leaving.opts.Name, true)
-	assert.ErrorAs(t, err, &refused, "removing a voter while another one doesn't respond")
-	assert.ErrorContains(t, err, "could not elect a leader", "removing a voter while another one doesn't respond")
+		_, _, err = leader.Remove(testContext(t), leaving.opts.Name, true)
+		assert.ErrorAs(t, err, &refused, "removing a voter while another one doesn't respond")
+		assert.ErrorContains(t, err, "could not elect a leader", "removing a voter while another one doesn't respond")
 
-	leader.write("during")
-	if _, _, err := leader.Remove(testContext(t), crashed.opts.Name, true); err != nil {
-		t.Fatalf("the crashed voter can't be removed: %v", err)
-	}
-	if _, err := leaving.Leave(testContext(t), true); err != nil {
-		t.Fatalf("the other one can't leave after that: %v", err)
-	}
-	leader.write("after")
+		leader.write("during")
+		if _, _, err := leader.Remove(testContext(t), crashed.opts.Name, true); err != nil {
+			t.Fatalf("the crashed voter can't be removed: %v", err)
+		}
+		if _, err := leaving.Leave(testContext(t), true); err != nil {
+			t.Fatalf("the other one can't leave after that: %v", err)
+		}
+		leader.write("after")
+	})
 }
 
 // Of two nodes with each other's last copy of events, only one may leave.
 func TestDeparturesAreDecidedOneAtATime(t *testing.T) {
 	t.Parallel()
-	var leader *node
-	opts := testOptions(t, "n1")
-	opts.WouldLose = func(context.Context, *catalog.Node) (lost, remedy string) {
-		if leader.departures.mu.TryLock() {
-			leader.departures.mu.Unlock()
-			t.Error("another departure could be decided at the same time")
+	testwait.Simulate(t, func(t *testing.T) {
+		var leader *node
+		opts := testOptions(t, "n1")
+		opts.WouldLose = func(context.Context, *catalog.Node) (lost, remedy string) {
+			if leader.departures.mu.TryLock() {
+				leader.departures.mu.Unlock()
+				t.Error("another departure could be decided at the same time")
+			}
+			return "some events", "wait"
 		}
-		return "some events", "wait"
-	}
-	leader = start(t, opts)
-	other := start(t, joinOptions(t, leader, "n2", "eu"))
-	awaitStable(t, []*node{leader, other}, 1)
-	_, _, err := leader.Remove(testContext(t), "n2", false)
-	assert.ErrorContains(t, err, "some events", "removal without force")
+		leader = start(t, opts)
+		other := start(t, joinOptions(t, leader, "n2", "eu"))
+		awaitStable(t, []*node{leader, other}, 1)
+		_, _, err := leader.Remove(testContext(t), "n2", false)
+		assert.ErrorContains(t, err, "some events", "removal without force")
 
-	// A node that the leader has refused to let go is a member like before.
-	_, err = other.Leave(testContext(t), false)
-	require.ErrorAs(t, err, new(member.LosesEvents), "leaving without force")
-	assert.False(t, other.leaving.Load(), "the node must stop leaving after the refusal")
-	assert.False(t, other.certAccepted.Load(), "after the refusal, the node must not take a rejected certificate as proof that it has left")
+		// A node that the leader has refused to let go is a member like before.
+		_, err = other.Leave(testContext(t), false)
+		require.ErrorAs(t, err, new(member.LosesEvents), "leaving without force")
+		assert.False(t, other.leaving.Load(), "the node must stop leaving after the refusal")
+		assert.False(t, other.certAccepted.Load(), "after the refusal, the node must not take a rejected certificate as proof that it has left")
 
-	gone, lost, err := leader.Remove(testContext(t), "n2", true)
-	require.NoError(t, err)
-	assert.Equal(t, other.ID(), gone.ID, "ID of the removed node")
-	assert.Equal(t, catalog.NodeRemoved, gone.State, "state of the removed node")
-	assert.Equal(t, "some events", lost, "what the forced removal loses")
-	assert.Equal(t, []string{gone.ID}, leader.Removed(), "removed nodes")
+		gone, lost, err := leader.Remove(testContext(t), "n2", true)
+		require.NoError(t, err)
+		assert.Equal(t, other.ID(), gone.ID, "ID of the removed node")
+		assert.Equal(t, catalog.NodeRemoved, gone.State, "state of the removed node")
+		assert.Equal(t, "some events", lost, "what the forced removal loses")
+		assert.Equal(t, []string{gone.ID}, leader.Removed(), "removed nodes")
 
-	if leader.departures.outgoing.id != "" {
-		t.Error("the departure has not ended")
-	}
+		if leader.departures.outgoing.id != "" {
+			t.Error("the departure has not ended")
+		}
+	})
 }
 
 // Members refuse the certificate of a node that has left. They also refuse an expired certificate, so a refusal alone
 // doesn't prove a departure.
 func TestNodeWithAnExpiredCertificateDoesNotBelieveThatItHasLeft(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, "eu", "us", "ap")
-	opts := joinOptions(t, nodes[0], "edge", "eu")
-	opts.NeverVote = true
-	edge := start(t, opts)
-	awaitStable(t, append(nodes, edge), 3)
-	stopAll(edge, nodes[1], nodes[2])
-	expireCertificates(t, nodes[0], fortyDays, edge)
-	testwait.Until(t, "the leader to step down", func() bool { return !nodes[0].leads() })
-	edge = edge.restart(nil)
-	testwait.Until(t, "the node to find a voter", func() bool { return len(edge.leaderCandidates()) > 0 })
-	if _, err := edge.Leave(t.Context(), false); err == nil {
-		t.Error("the node left a cluster without a leader")
-	}
+	testwait.Simulate(t, func(t *testing.T) {
+		nodes := newCluster(t, "eu", "us", "ap")
+		opts := joinOptions(t, nodes[0], "edge", "eu")
+		opts.NeverVote = true
+		edge := start(t, opts)
+		awaitStable(t, append(nodes, edge), 3)
+		stopAll(edge, nodes[1], nodes[2])
+		expireCertificates(t, nodes[0], fortyDays, edge)
+		testwait.Until(t, "the leader to step down", func() bool { return !nodes[0].leads() })
+		edge = edge.restart(nil)
+		testwait.Until(t, "the node to find a voter", func() bool { return len(edge.leaderCandidates()) > 0 })
+		if _, err := edge.Leave(t.Context(), false); err == nil {
+			t.Error("the node left a cluster without a leader")
+		}
+	})
 }
 
 func TestNodeJoinsAgainUnlessItIsLeaving(t *testing.T) {

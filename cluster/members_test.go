@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/membership"
 )
 
+// This test needs real time, in which a round trip takes longer than zero.
 func TestMembersShowWhatANodeAnnounces(t *testing.T) {
 	t.Parallel()
 	first := start(t, testOptions(t, "n1"))
@@ -75,33 +76,35 @@ func TestMembersShowWhatANodeAnnounces(t *testing.T) {
 
 func TestMembersShowTheLagOfTheCatalogsThatTheyAnnounced(t *testing.T) {
 	t.Parallel()
-	c := newIdle(t, memberNamed("behind"), memberNamed("dead"), memberNamed("self"), listed("left", "left", catalog.NodeLeft))
-	c.set(t, catalog.Op{Node: listed("removed", "removed", catalog.NodeRemoved)}, // these three are not listed
-		catalog.Op{Node: listed("old", "dead", catalog.NodeLeft)}, catalog.Op{Node: listed("back", "dead-replaced-back", catalog.NodeLeft)})
-	c.meet(t, membership.Meta{ID: "behind", CatalogVersion: 1})
+	testwait.Simulate(t, func(t *testing.T) {
+		c := newIdle(t, memberNamed("behind"), memberNamed("dead"), memberNamed("self"), listed("left", "left", catalog.NodeLeft))
+		c.set(t, catalog.Op{Node: listed("removed", "removed", catalog.NodeRemoved)}, // these three are not listed
+			catalog.Op{Node: listed("old", "dead", catalog.NodeLeft)}, catalog.Op{Node: listed("back", "dead-replaced-back", catalog.NodeLeft)})
+		c.meet(t, membership.Meta{ID: "behind", CatalogVersion: 1})
 
-	type row struct {
-		name    string
-		present bool
-		lag     uint64
-	}
-	var got []row
-	for _, m := range c.Members(t.Context()) {
-		got = append(got, row{name: m.Name, present: m.State.Present(), lag: m.CatalogLag})
-	}
-	want := []row{{name: "behind", present: true, lag: 4}, {name: "dead"}, {name: "left"}, {name: "self", present: true}}
-	assert.Equal(t, want, got, "members")
+		type row struct {
+			name    string
+			present bool
+			lag     uint64
+		}
+		var got []row
+		for _, m := range c.Members(t.Context()) {
+			got = append(got, row{name: m.Name, present: m.State.Present(), lag: m.CatalogLag})
+		}
+		want := []row{{name: "behind", present: true, lag: 4}, {name: "dead"}, {name: "left"}, {name: "self", present: true}}
+		assert.Equal(t, want, got, "members")
 
-	// A member that announces its stop has not left, and no longer leads.
-	c.set(t, catalog.Op{Node: voterNamed("stops")})
-	go c.meet(t, membership.Meta{ID: "stops", CatalogVersion: 1}).Leave(t.Context())
-	testwait.Until(t, "the stop", func() bool { return !c.isRunning("stops") })
-	c.leader.learn("stops", 1)
-	m := c.Members(t.Context())[4]
-	assert.False(t, m.State.Present(), "a stopped member must not be present, but is %s", m.State)
-	assert.NotEqual(t, member.StateLeft, m.State, "state of a stopped member")
-	assert.Equal(t, member.RoleVoter, m.Role, "role of a stopped leader")
-	assert.Equal(t, c.View().Version()-1, m.CatalogLag, "catalog lag of a stopped member")
+		// A member that announces its stop has not left, and no longer leads.
+		c.set(t, catalog.Op{Node: voterNamed("stops")})
+		go c.meet(t, membership.Meta{ID: "stops", CatalogVersion: 1}).Leave(t.Context())
+		testwait.Until(t, "the stop", func() bool { return !c.isRunning("stops") })
+		c.leader.learn("stops", 1)
+		m := c.Members(t.Context())[4]
+		assert.False(t, m.State.Present(), "a stopped member must not be present, but is %s", m.State)
+		assert.NotEqual(t, member.StateLeft, m.State, "state of a stopped member")
+		assert.Equal(t, member.RoleVoter, m.Role, "role of a stopped leader")
+		assert.Equal(t, c.View().Version()-1, m.CatalogLag, "catalog lag of a stopped member")
+	})
 }
 
 func TestMetricsOfASingleNode(t *testing.T) {

@@ -50,7 +50,7 @@ func CheckMembers(ctx context.Context, opts Options) error {
 
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
-	running := membership.Peek(ctx, key, key.ClusterID, seeds)
+	running := membership.Peek(ctx, dial, key, key.ClusterID, seeds)
 
 	isUpgraded := slices.ContainsFunc(running, func(m membership.Meta) bool { return m.Formats[1] > catalog.OldestFormat })
 	if isUpgraded {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -136,7 +135,7 @@ func (c *Cluster) openNetwork() (err error) {
 		return err
 	}
 
-	c.listener, err = net.Listen("tcp", c.opts.ClusterListen)
+	c.listener, err = listen(c.opts.ClusterListen)
 	if err != nil {
 		return fmt.Errorf("--cluster-listen %s: %w", c.opts.ClusterListen, err)
 	}
@@ -147,6 +146,7 @@ func (c *Cluster) openNetwork() (err error) {
 		Keyring:    c.ring,
 		Allowed:    c.allowed,
 		Resolve:    c.resolve,
+		Dial:       dial,
 		Logger:     c.opts.Logger,
 		Registerer: c.opts.Registerer,
 	})

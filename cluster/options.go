@@ -81,10 +81,7 @@ type Options struct {
 	Logger     *slog.Logger          // nil: discarded
 	Registerer prometheus.Registerer // nil: no metrics are registered
 
-	// Shorter in tests:
-	settle, stable time.Duration // of voters.Planner
-	leaderTimeout  time.Duration // replaces stuckTimeout, and the first pause of AwaitStaying
-	stall          time.Duration // see consensus.Options.StallTimeout
+	stuckTimeout time.Duration // for a test in which an election takes longer; default [stuckTimeout]
 
 	firstFormat int // of a new cluster, in tests of upgrades; default [catalog.Format]
 

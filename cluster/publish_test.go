@@ -46,10 +46,12 @@ func TestDivergenceIsReportedUntilARestart(t *testing.T) {
 // When a voter returns, raft may need 10 s to send it the first entry.
 func TestVoterFollowsGossipWithoutRaft(t *testing.T) {
 	t.Parallel()
-	nodes := threeVoters(t)
-	leader := awaitLeader(t, nodes)
-	voter := others(nodes, leader)[0]
-	require.NoError(t, voter.raft.group().Close())
-	leader.write("acme")
-	testwait.Until(t, "the change to arrive", func() bool { return voter.View().Organization("acme") != nil })
+	testwait.Simulate(t, func(t *testing.T) {
+		nodes := threeVoters(t)
+		leader := awaitLeader(t, nodes)
+		voter := others(nodes, leader)[0]
+		require.NoError(t, voter.raft.group().Close())
+		leader.write("acme")
+		testwait.Until(t, "the change to arrive", func() bool { return voter.View().Organization("acme") != nil })
+	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
+	"github.com/tallygate/tallygate/cluster/lib/waitlock"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -20,7 +21,7 @@ type raftMember struct {
 
 	current atomic.Pointer[consensus.Consensus] // nil if this node doesn't run raft
 
-	mu   sync.Mutex // held during a change; guards the fields below
+	mu   waitlock.Mutex // held during a change; guards the fields below
 	stop context.CancelFunc
 	work sync.WaitGroup // tasks that run with raft
 }
@@ -57,17 +58,16 @@ func (s *raftMember) start(join bool) error {
 	voterState := &voterState{c: c}
 	transport := rpc.NewRaftTransport(c.mux, c.client, c.opts.NodeID, c.address, consensus.NewLogger(c.log))
 	opts := consensus.Options{
-		Dir:          c.opts.Dir,
-		NodeID:       c.opts.NodeID,
-		Store:        catalog.NewStore(),
-		Known:        c.replica.View(),
-		OnApplied:    voterState.applied,
-		OnCommit:     voterState.committed,
-		Transport:    transport,
-		Join:         join,
-		StallTimeout: c.opts.stall,
-		Logger:       c.opts.Logger,
-		Registerer:   c.opts.Registerer,
+		Dir:        c.opts.Dir,
+		NodeID:     c.opts.NodeID,
+		Store:      catalog.NewStore(),
+		Known:      c.replica.View(),
+		OnApplied:  voterState.applied,
+		OnCommit:   voterState.committed,
+		Transport:  transport,
+		Join:       join,
+		Logger:     c.opts.Logger,
+		Registerer: c.opts.Registerer,
 	}
 	if c.opts.wrapTransport != nil {
 		opts.Transport = c.opts.wrapTransport(transport)

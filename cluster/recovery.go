@@ -240,7 +240,7 @@ func (s *voterSearch) probe(p member.Peer, at string) {
 	}
 
 	// A client has one connection for each node ID, whatever the address.
-	client := rpc.NewClient(rpc.ClientOptions{Keyring: s.ring, Allowed: identify, Logger: s.opts.Logger})
+	client := rpc.NewClient(rpc.ClientOptions{Keyring: s.ring, Allowed: identify, Dial: dial, Logger: s.opts.Logger})
 	defer client.Close() //nolint:errcheck // it has written nothing
 	ctx, cancel := context.WithTimeout(context.Background(), recoverTimeout)
 	defer cancel()

@@ -22,23 +22,25 @@ import (
 // same catalog version, so the operator may recover the voter with the shorter log.
 func TestRecoveryKeepsTheCatalogThatTheVoterServed(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, "eu", "us", "ap", "sa", "af")
-	awaitStable(t, nodes, 5)
-	one := nodes[4]
-	one.stop()
-	nodes[3].write("acme")
-	stopAll(nodes[:3]...)
-	testwait.Until(t, "no leader", func() bool { return nodes[3].Leader() == "" })
-	one = one.restart(nil)
-	testwait.Until(t, "the same catalog on both", func() bool { return one.View().Digest() == nodes[3].View().Digest() })
-	stopAll(one, nodes[3])
+	testwait.Simulate(t, func(t *testing.T) {
+		nodes := newCluster(t, "eu", "us", "ap", "sa", "af")
+		awaitStable(t, nodes, 5)
+		one := nodes[4]
+		one.stop()
+		nodes[3].write("acme")
+		stopAll(nodes[:3]...)
+		testwait.Until(t, "no leader", func() bool { return nodes[3].Leader() == "" })
+		one = one.restart(nil)
+		testwait.Until(t, "the same catalog on both", func() bool { return one.View().Digest() == nodes[3].View().Digest() })
+		stopAll(one, nodes[3])
 
-	require.NoError(t, Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n1", "n2", "n3", "n4"}}))
-	one = one.restart(nil)
-	one.write("later")
-	if one.View().Organization("acme") == nil {
-		t.Error("an acknowledged change that the voter served is lost")
-	}
+		require.NoError(t, Recover(RecoverOptions{Dir: one.opts.Dir, NodeID: one.ID(), Lost: []string{"n1", "n2", "n3", "n4"}}))
+		one = one.restart(nil)
+		one.write("later")
+		if one.View().Organization("acme") == nil {
+			t.Error("an acknowledged change that the voter served is lost")
+		}
+	})
 }
 
 // The running voters reject the certificate of the voter that was stopped, so that voter can't ask whether they still vote.
@@ -52,22 +54,24 @@ func TestRecoveryIsRefusedWhileVotersRejectTheNode(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			nodes := newCluster(t, "eu", "us", "ap")
-			awaitStable(t, nodes, 3)
-			away := nodes[2]
-			testwait.Until(t, "the addresses to be saved", func() bool { return len(away.peers.all()) == 2 })
-			away.stop()
-			meanwhile(t, nodes[0], away)
-			o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}}
+			testwait.Simulate(t, func(t *testing.T) {
+				nodes := newCluster(t, "eu", "us", "ap")
+				awaitStable(t, nodes, 3)
+				away := nodes[2]
+				testwait.Until(t, "the addresses to be saved", func() bool { return len(away.peers.all()) == 2 })
+				away.stop()
+				meanwhile(t, nodes[0], away)
+				o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}}
 
-			err := Recover(o)
-			require.ErrorAs(t, err, new(*member.Refusal), "recovery while the voters run")
-			require.ErrorContains(t, err, "still running", "recovery while the voters run")
+				err := Recover(o)
+				require.ErrorAs(t, err, new(*member.Refusal), "recovery while the voters run")
+				require.ErrorContains(t, err, "still running", "recovery while the voters run")
 
-			stopAll(nodes...)
-			if err := Recover(o); err != nil {
-				t.Errorf("after they have stopped: %v", err)
-			}
+				stopAll(nodes...)
+				if err := Recover(o); err != nil {
+					t.Errorf("after they have stopped: %v", err)
+				}
+			})
 		})
 	}
 }
@@ -91,61 +95,69 @@ func TestRestoredNodeStartsWithoutTheReplacedFiles(t *testing.T) {
 // A daily backup continues on a node that has lost its disk, and its empty backups would replace the good backups.
 func TestNodeWithoutACatalogWritesNoBackup(t *testing.T) {
 	t.Parallel()
-	first := start(t, testOptions(t, "n1"))
-	first.stop()
-	n := start(t, joinOptions(t, first, "n2", "eu"))
-	var file bytes.Buffer
-	_, err := n.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true})
-	assert.ErrorIs(t, err, member.ErrNotJoined)
-	assert.Zero(t, file.Len(), "bytes written")
+	testwait.Simulate(t, func(t *testing.T) {
+		first := start(t, testOptions(t, "n1"))
+		first.stop()
+		n := start(t, joinOptions(t, first, "n2", "eu"))
+		var file bytes.Buffer
+		_, err := n.Backup(t.Context(), &file, BackupOptions{NoPassphrase: true})
+		assert.ErrorIs(t, err, member.ErrNotJoined)
+		assert.Zero(t, file.Len(), "bytes written")
+	})
 }
 
 func TestBackupHasAllAcknowledgedChanges(t *testing.T) {
 	t.Parallel()
-	leader := start(t, testOptions(t, "n1"))
-	edge := joinWithoutVote(t, leader, "n2")
-	for _, name := range []string{"one", "two", "three"} {
-		leader.write(name)
-		want := leader.View().Version()
-		edge.leader.suspect(leader.opts.NodeID) // as after a start, or after a lost request
-		header, err := edge.Backup(t.Context(), io.Discard, BackupOptions{NoPassphrase: true})
-		require.NoError(t, err)
-		assert.GreaterOrEqual(t, header.Version, want, "catalog version of the backup after adding %q", name)
-	}
+	testwait.Simulate(t, func(t *testing.T) {
+		leader := start(t, testOptions(t, "n1"))
+		edge := joinWithoutVote(t, leader, "n2")
+		for _, name := range []string{"one", "two", "three"} {
+			leader.write(name)
+			want := leader.View().Version()
+			edge.leader.suspect(leader.opts.NodeID) // as after a start, or after a lost request
+			header, err := edge.Backup(t.Context(), io.Discard, BackupOptions{NoPassphrase: true})
+			require.NoError(t, err)
+			assert.GreaterOrEqual(t, header.Version, want, "catalog version of the backup after adding %q", name)
+		}
+	})
 }
 
 // The file of addresses isn't synced, so a power failure can leave it empty.
 func TestRecoveryFindsRunningVotersWithoutSavedAddresses(t *testing.T) {
 	t.Parallel()
-	nodes := threeVoters(t)
-	away := nodes[2]
-	away.stop()
-	require.NoError(t, os.WriteFile(away.peers.path, nil, 0o600))
-	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{nodes[0].ID(), nodes[1].ID()}}
-	assert.ErrorContains(t, Recover(o), "n1 and n2 are still running as voters")
+	testwait.Simulate(t, func(t *testing.T) {
+		nodes := threeVoters(t)
+		away := nodes[2]
+		away.stop()
+		require.NoError(t, os.WriteFile(away.peers.path, nil, 0o600))
+		o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{nodes[0].ID(), nodes[1].ID()}}
+		assert.ErrorContains(t, Recover(o), "n1 and n2 are still running as voters")
 
-	stopAll(nodes...)
-	moved := nodes[1].restart(func(o *Options) { o.GossipListen, o.ClusterListen = freeAddress(t), freeAddress(t) })
-	o.Lost, o.Join = []string{"n1", "n2"}, []string{moved.ClusterAddress()}
-	assert.ErrorContains(t, Recover(o), "n2 is still running")
-	moved.stop()
-	require.NoError(t, Recover(o))
+		stopAll(nodes...)
+		moved := nodes[1].restart(func(o *Options) { o.GossipListen, o.ClusterListen = loopback.FreeAddress(), loopback.FreeAddress() })
+		o.Lost, o.Join = []string{"n1", "n2"}, []string{moved.ClusterAddress()}
+		assert.ErrorContains(t, Recover(o), "n2 is still running")
+		moved.stop()
+		require.NoError(t, Recover(o))
+	})
 }
 
 // Two of three voters have lost their disks, and their services start again at the old addresses.
 func TestRecoveryIgnoresEmptyNodesAtTheAddressesOfLostVoters(t *testing.T) {
 	t.Parallel()
-	nodes := threeVoters(t)
-	kept := nodes[2]
-	testwait.Until(t, "the addresses to be saved", func() bool { return len(kept.peers.all()) == 2 })
-	stopAll(nodes...)
+	testwait.Simulate(t, func(t *testing.T) {
+		nodes := threeVoters(t)
+		kept := nodes[2]
+		testwait.Until(t, "the addresses to be saved", func() bool { return len(kept.peers.all()) == 2 })
+		stopAll(nodes...)
 
-	for _, lost := range nodes[:2] {
-		empty := joinOptions(t, kept, lost.opts.Name, "eu")
-		empty.GossipListen, empty.ClusterListen = lost.GossipAddress(), lost.ClusterAddress()
-		start(t, empty)
-	}
-	require.NoError(t, Recover(RecoverOptions{Dir: kept.opts.Dir, NodeID: kept.ID(), Lost: []string{"n1", "n2"}}))
+		for _, lost := range nodes[:2] {
+			empty := joinOptions(t, kept, lost.opts.Name, "eu")
+			empty.GossipListen, empty.ClusterListen = lost.GossipAddress(), lost.ClusterAddress()
+			start(t, empty)
+		}
+		require.NoError(t, Recover(RecoverOptions{Dir: kept.opts.Dir, NodeID: kept.ID(), Lost: []string{"n1", "n2"}}))
+	})
 }
 
 // The test replaces the resolver of the process, so it isn't parallel.
@@ -166,32 +178,36 @@ func TestRecoveryIsRefusedIfItCannotLookForVoters(t *testing.T) {
 
 func TestRecoveryFindsMovedVotersAfterAMissedRotation(t *testing.T) {
 	t.Parallel()
-	nodes := threeVoters(t)
-	away := nodes[2]
-	away.stop()
-	testwait.Until(t, "a missing voter", nodes[0].missesMembers)
-	require.NoError(t, nodes[0].RotateKey(testContext(t), true))
-	stopAll(nodes...)
-	moved := nodes[0].restart(func(o *Options) { o.GossipListen, o.ClusterListen = freeAddress(t), freeAddress(t) })
-	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}, Join: []string{moved.ClusterAddress()}}
-	assert.ErrorContains(t, Recover(o), "a node with other keys responds")
+	testwait.Simulate(t, func(t *testing.T) {
+		nodes := threeVoters(t)
+		away := nodes[2]
+		away.stop()
+		testwait.Until(t, "a missing voter", nodes[0].missesMembers)
+		require.NoError(t, nodes[0].RotateKey(testContext(t), true))
+		stopAll(nodes...)
+		moved := nodes[0].restart(func(o *Options) { o.GossipListen, o.ClusterListen = loopback.FreeAddress(), loopback.FreeAddress() })
+		o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}, Join: []string{moved.ClusterAddress()}}
+		assert.ErrorContains(t, Recover(o), "a node with other keys responds")
+	})
 }
 
 func TestFollowerAnswersARefreshWithTheLeadersVersion(t *testing.T) {
 	t.Parallel()
-	nodes := threeVoters(t)
-	leader := awaitLeader(t, nodes)
-	leader.write("acme")
-	want := leader.View().Version()
-	for _, n := range nodes {
-		testwait.For(t, "the leader's version", func() error {
-			latest, err := n.leaderVersion(t.Context(), n.raft.group())
-			if err == nil && latest.Version < want {
-				t.Errorf("%s: got version %d, want %d", n.opts.Name, latest.Version, want)
-			}
-			return err
-		})
-	}
+	testwait.Simulate(t, func(t *testing.T) {
+		nodes := threeVoters(t)
+		leader := awaitLeader(t, nodes)
+		leader.write("acme")
+		want := leader.View().Version()
+		for _, n := range nodes {
+			testwait.For(t, "the leader's version", func() error {
+				latest, err := n.leaderVersion(t.Context(), n.raft.group())
+				if err == nil && latest.Version < want {
+					t.Errorf("%s: got version %d, want %d", n.opts.Name, latest.Version, want)
+				}
+				return err
+			})
+		}
+	})
 }
 
 // The catalog that a voter has served may be newer than its log.
@@ -225,57 +241,63 @@ func TestRecoveryNeedsTheVotersOfTheServedCatalog(t *testing.T) {
 
 func TestSurvivorFindsVotersThatJoinedAfterItStopped(t *testing.T) {
 	t.Parallel()
-	first := start(t, testOptions(t, "n1"))
-	away := joinWithoutVote(t, first, "n2")
-	awaitStable(t, []*node{first, away}, 1)
-	away.stop()
-	third, fourth := start(t, joinOptions(t, first, "n3", "us")), start(t, joinOptions(t, first, "n4", "ap"))
-	awaitStable(t, []*node{first, third, fourth}, 3)
-	first.stop()
+	testwait.Simulate(t, func(t *testing.T) {
+		first := start(t, testOptions(t, "n1"))
+		away := joinWithoutVote(t, first, "n2")
+		awaitStable(t, []*node{first, away}, 1)
+		away.stop()
+		third, fourth := start(t, joinOptions(t, first, "n3", "us")), start(t, joinOptions(t, first, "n4", "ap"))
+		awaitStable(t, []*node{first, third, fourth}, 3)
+		first.stop()
 
-	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1"}, Join: []string{third.ClusterAddress()}}
-	_, err := BackUpSurvivor(o)
-	assert.ErrorContains(t, err, "a voter is still running")
+		o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1"}, Join: []string{third.ClusterAddress()}}
+		_, err := BackUpSurvivor(o)
+		assert.ErrorContains(t, err, "a voter is still running")
 
-	expireCertificates(t, third, fortyDays, away)
-	_, err = BackUpSurvivor(o)
-	assert.ErrorContains(t, err, "the node at "+third.ClusterAddress())
+		expireCertificates(t, third, fortyDays, away)
+		_, err = BackUpSurvivor(o)
+		assert.ErrorContains(t, err, "the node at "+third.ClusterAddress())
+	})
 }
 
 func TestRecoveryAsksMembersThatJoinedAfterTheVoterStopped(t *testing.T) {
 	t.Parallel()
-	nodes := threeVoters(t)
-	away := nodes[2]
-	away.stop()
-	edge := joinWithoutVote(t, nodes[0], "n4")
-	stopAll(nodes...)
-	moved := nodes[0].restart(func(o *Options) { o.GossipListen, o.ClusterListen = freeAddress(t), freeAddress(t) })
-	edge.stop()
-	edge = edge.restart(func(o *Options) { o.Join = []string{moved.GossipAddress()} })
-	testwait.Until(t, "the new address", func() bool { return edge.peers.get(moved.ID()).Cluster == moved.ClusterAddress() })
+	testwait.Simulate(t, func(t *testing.T) {
+		nodes := threeVoters(t)
+		away := nodes[2]
+		away.stop()
+		edge := joinWithoutVote(t, nodes[0], "n4")
+		stopAll(nodes...)
+		moved := nodes[0].restart(func(o *Options) { o.GossipListen, o.ClusterListen = loopback.FreeAddress(), loopback.FreeAddress() })
+		edge.stop()
+		edge = edge.restart(func(o *Options) { o.Join = []string{moved.GossipAddress()} })
+		testwait.Until(t, "the new address", func() bool { return edge.peers.get(moved.ID()).Cluster == moved.ClusterAddress() })
 
-	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}, Join: []string{edge.ClusterAddress()}}
-	assert.ErrorContains(t, Recover(o), "n1 is still running")
+		o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1", "n2"}, Join: []string{edge.ClusterAddress()}}
+		assert.ErrorContains(t, Recover(o), "n1 is still running")
 
-	moved.stop()
-	require.NoError(t, Recover(o)) // only the non-voter runs
+		moved.stop()
+		require.NoError(t, Recover(o)) // only the non-voter runs
+	})
 }
 
 func TestRecoveryIsRefusedWhileANonVoterCannotBeAsked(t *testing.T) {
 	t.Parallel()
-	first := start(t, testOptions(t, "n1"))
-	away := joinWithoutVote(t, first, "n2")
-	awaitStable(t, []*node{first, away}, 1)
-	away.stop()
-	edge := joinWithoutVote(t, first, "n3")
-	expireCertificates(t, first, fortyDays, away)
-	first.stop()
+	testwait.Simulate(t, func(t *testing.T) {
+		first := start(t, testOptions(t, "n1"))
+		away := joinWithoutVote(t, first, "n2")
+		awaitStable(t, []*node{first, away}, 1)
+		away.stop()
+		edge := joinWithoutVote(t, first, "n3")
+		expireCertificates(t, first, fortyDays, away)
+		first.stop()
 
-	o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1"}, Join: []string{edge.ClusterAddress()}}
-	_, err := BackUpSurvivor(o)
-	assert.ErrorContains(t, err, "can't be asked")
+		o := RecoverOptions{Dir: away.opts.Dir, NodeID: away.ID(), Lost: []string{"n1"}, Join: []string{edge.ClusterAddress()}}
+		_, err := BackUpSurvivor(o)
+		assert.ErrorContains(t, err, "can't be asked")
 
-	edge.stop()
-	_, err = BackUpSurvivor(o)
-	require.NoError(t, err)
+		edge.stop()
+		_, err = BackUpSurvivor(o)
+		require.NoError(t, err)
+	})
 }

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/lib/waitlock"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
@@ -51,11 +51,11 @@ type rotationAnswer struct {
 type rotations struct {
 	// starting is held from the decision to rotate until the catalog has the rotation. In between, the
 	// leader sends the new authority to the voters; see shareRotation.
-	starting sync.Mutex
+	starting waitlock.Mutex
 
 	// wrapping is held while the data keys are encrypted again, which the duties "data-keys" and
 	// "key-rotation" both do.
-	wrapping sync.Mutex
+	wrapping waitlock.Mutex
 
 	forced atomic.Int64 // generation of a rotation that ignores absent members
 }

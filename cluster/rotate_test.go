@@ -12,43 +12,46 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/keys"
 	"github.com/tallygate/tallygate/cluster/keys/keystest"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/cluster/membership"
 	"github.com/tallygate/tallygate/cluster/rpc"
 )
 
 func TestRotationWaitsForEachMemberAtEachStage(t *testing.T) {
 	t.Parallel()
-	c := newIdle(t, memberNamed("old"), memberNamed("trusts"), memberNamed("uses"), memberNamed("away"), listed("left", "left", catalog.NodeLeft))
-	c.meet(t, membership.Meta{ID: "old", KeyGeneration: 1, KeyInUse: 1})
-	c.meet(t, membership.Meta{ID: "trusts", KeyGeneration: 2, KeyInUse: 1})
-	c.meet(t, membership.Meta{ID: "uses", KeyGeneration: 2, KeyInUse: 2})
-	for _, tt := range []struct {
-		stage catalog.RotationStage
-		force bool
-		want  string
-	}{
-		{stage: catalog.RotationTrust, want: "away old"},
-		{stage: catalog.RotationUse, want: "away old trusts"},
-		{stage: catalog.RotationUse, force: true, want: "old trusts"},
-	} {
-		c.set(t, catalog.Op{Cluster: &catalog.Cluster{
-			ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 1, Authorities: [][]byte{{1}}, Format: catalog.Format,
-			Rotation: &catalog.KeyRotation{Generation: 2, Stage: tt.stage, Sealed: []byte{1}},
-		}})
+	testwait.Simulate(t, func(t *testing.T) {
+		c := newIdle(t, memberNamed("old"), memberNamed("trusts"), memberNamed("uses"), memberNamed("away"), listed("left", "left", catalog.NodeLeft))
+		c.meet(t, membership.Meta{ID: "old", KeyGeneration: 1, KeyInUse: 1})
+		c.meet(t, membership.Meta{ID: "trusts", KeyGeneration: 2, KeyInUse: 1})
+		c.meet(t, membership.Meta{ID: "uses", KeyGeneration: 2, KeyInUse: 2})
+		for _, tt := range []struct {
+			stage catalog.RotationStage
+			force bool
+			want  string
+		}{
+			{stage: catalog.RotationTrust, want: "away old"},
+			{stage: catalog.RotationUse, want: "away old trusts"},
+			{stage: catalog.RotationUse, force: true, want: "old trusts"},
+		} {
+			c.set(t, catalog.Op{Cluster: &catalog.Cluster{
+				ID: catalog.ClusterObject, ClusterID: "c", KeyGeneration: 1, Authorities: [][]byte{{1}}, Format: catalog.Format,
+				Rotation: &catalog.KeyRotation{Generation: 2, Stage: tt.stage, Sealed: []byte{1}},
+			}})
 
-		begun, err := c.beginRotation(t.Context(), tt.force)
-		if tt.force {
-			assert.Equal(t, 2, begun.Generation, "generation of a forced request in stage %v; the error is %v", tt.stage, err)
-		} else {
-			assert.Equal(t, codeUnresponsive, rpc.CodeOf(err), "another request in stage %v: code of the error %v", tt.stage, err)
-		}
+			begun, err := c.beginRotation(t.Context(), tt.force)
+			if tt.force {
+				assert.Equal(t, 2, begun.Generation, "generation of a forced request in stage %v; the error is %v", tt.stage, err)
+			} else {
+				assert.Equal(t, codeUnresponsive, rpc.CodeOf(err), "another request in stage %v: code of the error %v", tt.stage, err)
+			}
 
-		if got := strings.Join(c.laggingMembers(), " "); got != tt.want {
-			t.Errorf("%+v: waits for %q", tt, got)
+			if got := strings.Join(c.laggingMembers(), " "); got != tt.want {
+				t.Errorf("%+v: waits for %q", tt, got)
+			}
 		}
-	}
-	c.set(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, Format: catalog.Format, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{{1}}}})
-	assert.ErrorContains(t, c.followRotation(c.View()), "copy a cluster.key with that generation")
+		c.set(t, catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, Format: catalog.Format, ClusterID: "c", KeyGeneration: 2, Authorities: [][]byte{{1}}}})
+		assert.ErrorContains(t, c.followRotation(c.View()), "copy a cluster.key with that generation")
+	})
 }
 
 func TestOldKeyIsKeptWhileTheCertificateOrASecretNeedsIt(t *testing.T) {

@@ -3,7 +3,6 @@ package cluster
 import (
 	"bytes"
 	"errors"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,7 +20,7 @@ import (
 // failFirstStart starts a new node while one of its addresses is taken.
 func failFirstStart(t *testing.T, opts Options, taken string) {
 	t.Helper()
-	l, err := net.Listen("tcp", taken)
+	l, err := listen(taken)
 	require.NoError(t, err)
 	defer l.Close()
 
@@ -31,23 +30,25 @@ func failFirstStart(t *testing.T, opts Options, taken string) {
 
 func TestFailedFirstStartCanBeRepeated(t *testing.T) {
 	t.Parallel()
-	opts := testOptions(t, "n1")
-	failFirstStart(t, opts, opts.GossipListen)
-	failFirstStart(t, opts, opts.ClusterListen)
+	testwait.Simulate(t, func(t *testing.T) {
+		opts := testOptions(t, "n1")
+		failFirstStart(t, opts, opts.GossipListen)
+		failFirstStart(t, opts, opts.ClusterListen)
 
-	joining := opts
-	joining.Join = []string{freeAddress(t)}
-	reason := awaitRefusal(t, joining)
-	assert.Contains(t, reason, "without --join", "remedy for an unfinished first start")
-	assert.Contains(t, reason, "empty --data-dir", "remedy for an unfinished first start")
+		joining := opts
+		joining.Join = []string{loopback.FreeAddress()}
+		reason := awaitRefusal(t, joining)
+		assert.Contains(t, reason, "without --join", "remedy for an unfinished first start")
+		assert.Contains(t, reason, "empty --data-dir", "remedy for an unfinished first start")
 
-	n := start(t, opts)
-	if !n.Alone() {
-		t.Fatalf("the cluster is unfinished: %v", n.Leaderless())
-	}
-	require.NoFileExists(t, n.creatingPath(), "marker of an unfinished cluster")
+		n := start(t, opts)
+		if !n.Alone() {
+			t.Fatalf("the cluster is unfinished: %v", n.Leaderless())
+		}
+		require.NoFileExists(t, n.creatingPath(), "marker of an unfinished cluster")
 
-	n.write("acme")
+		n.write("acme")
+	})
 }
 
 func TestBackupIsRestoredAfterAFailedFirstStart(t *testing.T) {
@@ -63,7 +64,7 @@ func TestBackupIsRestoredAfterAFailedFirstStart(t *testing.T) {
 		Dir: opts.Dir, NodeID: opts.NodeID, Backup: &file, Replace: true, OldKeyFile: filepath.Join(old.opts.Dir, keyFileName),
 	})
 	require.NoError(t, err)
-	opts.Join = []string{freeAddress(t)}
+	opts.Join = []string{loopback.FreeAddress()}
 	n := start(t, opts)
 	if n.View().Organization("acme") == nil {
 		t.Error("the node lacks the organization of the backup")
@@ -73,14 +74,16 @@ func TestBackupIsRestoredAfterAFailedFirstStart(t *testing.T) {
 
 func TestFirstStartThatWasKilledWithinRaftsBootstrapCanBeRepeated(t *testing.T) {
 	t.Parallel()
-	opts := testOptions(t, "n1")
-	failFirstStart(t, opts, opts.GossipListen)
-	os.MkdirAll(filepath.Join(opts.Dir, "raft"), 0o700)
-	s, err := raftboltdb.NewBoltStore(filepath.Join(opts.Dir, "raft", "state.db"))
-	require.NoError(t, err)
-	require.NoError(t, errors.Join(s.Set([]byte("TallygateNode"), []byte(opts.NodeID)), s.Set([]byte("TallygateOrigin"), []byte("bootstrap")),
-		s.SetUint64([]byte("CurrentTerm"), 1), s.Close()))
-	testwait.Until(t, "a cluster", start(t, opts).Known)
+	testwait.Simulate(t, func(t *testing.T) {
+		opts := testOptions(t, "n1")
+		failFirstStart(t, opts, opts.GossipListen)
+		os.MkdirAll(filepath.Join(opts.Dir, "raft"), 0o700)
+		s, err := raftboltdb.NewBoltStore(filepath.Join(opts.Dir, "raft", "state.db"))
+		require.NoError(t, err)
+		require.NoError(t, errors.Join(s.Set([]byte("TallygateNode"), []byte(opts.NodeID)), s.Set([]byte("TallygateOrigin"), []byte("bootstrap")),
+			s.SetUint64([]byte("CurrentTerm"), 1), s.Close()))
+		testwait.Until(t, "a cluster", start(t, opts).Known)
+	})
 }
 
 // Kubernetes does this to a volume each time it mounts one.
@@ -108,22 +111,24 @@ func TestNoNewKeyReplacesOneThatSecretsNeed(t *testing.T) {
 
 func TestKeyFileElsewhereAndKeysOfTheNode(t *testing.T) {
 	t.Parallel()
-	opts := testOptions(t, "n1")
-	opts.KeyFile = filepath.Join(t.TempDir(), keyFileName)
-	stopAll(start(t, opts))
+	testwait.Simulate(t, func(t *testing.T) {
+		opts := testOptions(t, "n1")
+		opts.KeyFile = filepath.Join(t.TempDir(), keyFileName)
+		stopAll(start(t, opts))
 
-	require.NoError(t, os.WriteFile(opts.KeyFile, []byte("damaged"), 0o600))
-	stopAll(start(t, opts)) // with the copy in its data directory
-	empty := testOptions(t, "n2")
-	empty.KeyFile = opts.KeyFile
-	if _, err := tryStart(t, empty); !errors.Is(err, keys.ErrKeyFile) {
-		t.Errorf("without such a copy: %v", err)
-	}
+		require.NoError(t, os.WriteFile(opts.KeyFile, []byte("damaged"), 0o600))
+		stopAll(start(t, opts)) // with the copy in its data directory
+		empty := testOptions(t, "n2")
+		empty.KeyFile = opts.KeyFile
+		if _, err := tryStart(t, empty); !errors.Is(err, keys.ErrKeyFile) {
+			t.Errorf("without such a copy: %v", err)
+		}
 
-	require.NoError(t, os.RemoveAll(filepath.Join(opts.Dir, "keys")))
-	if reason := awaitRefusal(t, opts); !strings.Contains(reason, "are missing or can't be read") {
-		t.Errorf("without the node's keys: %s", reason)
-	}
+		require.NoError(t, os.RemoveAll(filepath.Join(opts.Dir, "keys")))
+		if reason := awaitRefusal(t, opts); !strings.Contains(reason, "are missing or can't be read") {
+			t.Errorf("without the node's keys: %s", reason)
+		}
+	})
 }
 
 func TestFirstStartThatEndedBeforeTheCertificateCanBeRepeated(t *testing.T) {

@@ -171,12 +171,7 @@ func (g guardedGroup) AddVoter(ctx context.Context, id, address string) error {
 // newManager returns the manager that chooses the voters.
 func (c *Cluster) newManager() (*voters.Manager, error) {
 	return voters.NewManager(voters.Options{
-		Planner: voters.Planner{
-			Self:   c.opts.NodeID,
-			Grace:  c.opts.Grace,
-			Settle: c.opts.settle,
-			Stable: c.opts.stable,
-		},
+		Planner:    voters.Planner{Self: c.opts.NodeID, Grace: c.opts.Grace},
 		Cluster:    clusterAdapter{c},
 		Group:      func() voters.Group { return guardedGroup{c.raft.group(), c} },
 		Logger:     c.opts.Logger,

@@ -54,6 +54,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/waitlock"
 )
 
 // Errors of Propose and Open that callers can act on.
@@ -141,8 +142,8 @@ type Consensus struct {
 
 	diskFault atomic.Pointer[error]
 
-	removing  sync.Mutex    // held while a member is removed
-	appliedIn atomic.Uint64 // the last term in which AwaitApplied has succeeded
+	removing  waitlock.Mutex // held while a member is removed
+	appliedIn atomic.Uint64  // the last term in which AwaitApplied has succeeded
 
 	joining  uint64                // catalog version that this new member has to reach, or zero
 	timeouts raft.ReloadableConfig // the election timeouts that apply once the member has reached that version

@@ -70,8 +70,8 @@ func (m *Membership) announce() {
 // update makes memberlist gossip the metadata, and waits until that is done or the timeout has
 // passed.
 func (m *Membership) update(timeout time.Duration) {
-	m.updating <- struct{}{}
-	defer func() { <-m.updating }()
+	m.updating.Lock()
+	defer m.updating.Unlock()
 
 	m.mu.Lock()
 	m.urgent = false

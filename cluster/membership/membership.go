@@ -66,6 +66,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tallygate/tallygate/cluster/lib/loglimit"
+	"github.com/tallygate/tallygate/cluster/lib/waitlock"
 )
 
 // ErrClosed is returned after Close.
@@ -123,11 +124,8 @@ type Membership struct {
 	wg          sync.WaitGroup
 	metaChanged chan struct{}
 
-	keyMu sync.Mutex // one change of keys at a time
-
-	// updating is a lock that allows one call of memberlist's UpdateNode at a time. It is a channel, because that call waits for a
-	// timer, and the simulated time of tests stands still while a goroutine waits for a mutex.
-	updating chan struct{}
+	keyMu    sync.Mutex     // one change of keys at a time
+	updating waitlock.Mutex // one call of memberlist's UpdateNode at a time
 
 	mu       sync.Mutex // guards the fields below
 	closed   bool
@@ -158,7 +156,6 @@ func New(opts Options) (*Membership, error) {
 		opts:        opts,
 		logs:        loglimit.New(opts.Logger, 1),
 		metaChanged: make(chan struct{}, 1),
-		updating:    make(chan struct{}, 1),
 		meta:        opts.Meta.clone(),
 		encoded:     encoded,
 		inbox:       newMailbox(maxInbox, maxInboxBytes, Message.size),
@@ -179,7 +176,7 @@ func New(opts Options) (*Membership, error) {
 
 	transport := opts.Transport
 	if transport == nil {
-		transport, err = newSockets(opts.Bind, opts.Advertise, opts.ClusterLabel, opts.OnStream, m.rejected)
+		transport, err = newSockets(opts, m.rejected)
 		if err != nil {
 			return nil, err
 		}
@@ -432,7 +429,10 @@ type Options struct {
 
 	Meta Meta // of this node, at the start; ID is set from NodeID
 
-	// Transport replaces the sockets in simulations, see package simnet. Bind is ignored then.
+	// Listen opens the port at Bind. Nil: [ListenOnSockets].
+	Listen func(*memberlist.NetTransportConfig) (Port, error)
+
+	// Transport replaces the port and its filter in simulations of gossip, see package simnet. Bind is ignored then.
 	Transport memberlist.Transport
 
 	// OnStream receives connections to the gossip port that start with a TLS handshake, with no
@@ -474,6 +474,9 @@ func (o Options) withDefaults() Options {
 	o.Logger = o.Logger.With("component", "membership")
 	o.Meta.ID = o.NodeID
 	o.Meta.Name = cmp.Or(o.Name, o.Meta.Name)
+	if o.Listen == nil {
+		o.Listen = ListenOnSockets
+	}
 	if o.Head == nil {
 		o.Head = o.Meta.Head
 	}

@@ -14,10 +14,10 @@ import (
 
 // Peek returns the running members according to the first seed that responds, or nil if none does before ctx ends. It doesn't join
 // them: it opens no port, and its half of the state sync is empty, so the seed learns nothing of this node.
-func Peek(ctx context.Context, key GossipKey, clusterLabel string, seeds []string) []Meta {
+func Peek(ctx context.Context, dial func(ctx context.Context, address string) (net.Conn, error), key GossipKey, clusterLabel string, seeds []string) []Meta {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	p := &peeker{ctx: ctx, found: make(chan []Meta, 1), done: cancel}
+	p := &peeker{ctx: ctx, dial: dial, found: make(chan []Meta, 1), done: cancel}
 
 	ring, err := newRing(key.Gossip())
 	if err != nil {
@@ -55,8 +55,9 @@ func Peek(ctx context.Context, key GossipKey, clusterLabel string, seeds []strin
 // peeker is the transport and the delegate of a memberlist that only dials, and accepts no member.
 type peeker struct {
 	ctx   context.Context // closes the connections
-	found chan []Meta     // capacity 1; later answers are dropped
-	done  func()          // ends ctx
+	dial  func(ctx context.Context, address string) (net.Conn, error)
+	found chan []Meta // capacity 1; later answers are dropped
+	done  func()      // ends ctx
 }
 
 var errPeeking = errors.New("this node only reads the list of members")
@@ -83,8 +84,8 @@ func (p *peeker) NotifyMerge(nodes []*memberlist.Node) error {
 }
 
 // DialTimeout implements [memberlist.Transport].
-func (p *peeker) DialTimeout(address string, timeout time.Duration) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(p.ctx, "tcp", address)
+func (p *peeker) DialTimeout(address string, _ time.Duration) (net.Conn, error) {
+	conn, err := p.dial(p.ctx, address)
 	if err != nil {
 		return nil, err
 	}

@@ -34,10 +34,25 @@ const (
 
 var rejectReasons = []string{reasonGarbage, reasonOtherCluster, reasonUndecryptable, reasonOverload, reasonSilent}
 
+// Port is an open gossip port, for packets and connections.
+type Port interface {
+	memberlist.Transport
+	GetAutoBindPort() int
+}
+
+// ListenOnSockets opens UDP and TCP on one port.
+func ListenOnSockets(config *memberlist.NetTransportConfig) (Port, error) {
+	port, err := memberlist.NewNetTransport(config)
+	for tries := 16; err != nil && config.BindPort == 0 && tries > 0; tries-- { // the port that TCP got may be taken for UDP
+		port, err = memberlist.NewNetTransport(config)
+	}
+	return port, err
+}
+
 // sockets is a filter around memberlist's transport. It drops what can't be gossip of this cluster,
 // and passes TLS connections to onStream.
 type sockets struct {
-	*memberlist.NetTransport
+	Port
 	advertise netip.Addr
 
 	prefix   []byte // prefix of each packet of this cluster
@@ -52,8 +67,9 @@ type sockets struct {
 	wg       sync.WaitGroup
 }
 
-// newSockets opens UDP and TCP on one port. Without an address to advertise, it uses the bound one.
-func newSockets(bind string, advertise netip.Addr, label string, onStream func(net.Conn), reject func(string)) (*sockets, error) {
+// newSockets opens the gossip port. Without an address to advertise, it uses the bound one.
+func newSockets(opts Options, reject func(string)) (*sockets, error) {
+	bind, advertise, label := opts.Bind, opts.Advertise, opts.ClusterLabel
 	addr, err := net.ResolveTCPAddr("tcp", bind)
 	if err != nil {
 		return nil, fmt.Errorf("gossip address %q: %w", bind, err)
@@ -69,7 +85,7 @@ func newSockets(bind string, advertise netip.Addr, label string, onStream func(n
 
 	t := &sockets{
 		advertise: advertise,
-		onStream:  onStream,
+		onStream:  opts.OnStream,
 		reject:    reject,
 		prefix:    append([]byte{labelHeader, byte(len(label))}, label...),
 		packets:   make(chan *memberlist.Packet, packetQueue),
@@ -82,10 +98,7 @@ func newSockets(bind string, advertise netip.Addr, label string, onStream func(n
 	if bound.IsValid() {
 		config.BindAddrs[0] = bound.WithZone("").String()
 	}
-	t.NetTransport, err = memberlist.NewNetTransport(config)
-	for tries := 16; err != nil && addr.Port == 0 && tries > 0; tries-- { // the port that TCP got may be taken for UDP
-		t.NetTransport, err = memberlist.NewNetTransport(config)
-	}
+	t.Port, err = opts.Listen(config)
 	if err != nil {
 		return nil, fmt.Errorf("listen for gossip: %w", err)
 	}
@@ -121,7 +134,7 @@ func (t *sockets) StreamCh() <-chan net.Conn { return t.streams }
 // Shutdown closes the sockets and waits for the goroutines that read them.
 func (t *sockets) Shutdown() (err error) {
 	t.shutdown.Do(func() {
-		err = t.NetTransport.Shutdown() // first, because it waits until filter has taken everything
+		err = t.Port.Shutdown() // first, because it waits until filter has taken everything
 		close(t.done)
 		t.accepted.closeAll()
 		t.wg.Wait()
@@ -133,7 +146,7 @@ func (t *sockets) Shutdown() (err error) {
 func (t *sockets) filter() {
 	for {
 		select {
-		case p := <-t.NetTransport.PacketCh():
+		case p := <-t.Port.PacketCh():
 			reason := t.check(p.Buf)
 			if reason != "" {
 				t.reject(reason)
@@ -146,7 +159,7 @@ func (t *sockets) filter() {
 			default:
 				t.reject(reasonOverload) // gossip makes up for lost packets
 			}
-		case conn := <-t.NetTransport.StreamCh():
+		case conn := <-t.Port.StreamCh():
 			c := t.accepted.add(conn)
 			if c != nil {
 				t.wg.Go(func() { t.route(c) })

@@ -57,6 +57,9 @@ type ClientOptions struct {
 	// Peer without an address, and for raft. May be nil.
 	Resolve func(nodeID string) (address string, err error)
 
+	// Dial opens the connections below TLS. Nil: [DialTCP].
+	Dial func(ctx context.Context, address string) (net.Conn, error)
+
 	Timeout    time.Duration         // 0: DefaultTimeout
 	Logger     *slog.Logger          // nil: discarded
 	Registerer prometheus.Registerer // nil: no metrics are registered
@@ -68,6 +71,7 @@ type Client struct {
 	ring    *keys.Keyring
 	allowed func(keys.NodeIdentity) error
 	resolve func(nodeID string) (string, error)
+	open    dialFunc
 	timeout time.Duration
 	log     *slog.Logger
 	metrics *clientMetrics
@@ -93,10 +97,14 @@ func NewClient(opts ClientOptions) *Client {
 		ring:    opts.Keyring,
 		allowed: opts.Allowed,
 		resolve: opts.Resolve,
+		open:    opts.Dial,
 		timeout: opts.Timeout,
 		log:     logger,
 		metrics: metrics,
 		links:   make(map[string]*link),
+	}
+	if c.open == nil {
+		c.open = DialTCP
 	}
 	if c.timeout <= 0 {
 		c.timeout = DefaultTimeout

@@ -57,7 +57,8 @@ func dialTLS(ctx context.Context, open dialFunc, address string, conf *tls.Confi
 	return conn, nil
 }
 
-func dialTCP(ctx context.Context, address string) (net.Conn, error) {
+// DialTCP opens a TCP connection to a node.
+func DialTCP(ctx context.Context, address string) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}
 	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {

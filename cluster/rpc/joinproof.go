@@ -140,7 +140,7 @@ func (c *Client) join(ctx context.Context, address string, in JoinRequest) (Join
 	if err != nil {
 		return JoinAnswer{}, err
 	}
-	conn, err := dialTLS(ctx, dialTCP, address, c.ring.JoinClientTLS())
+	conn, err := dialTLS(ctx, c.open, address, c.ring.JoinClientTLS())
 	c.metrics.dialled(keys.ProtocolJoin, err)
 	switch {
 	case errors.Is(err, keys.ErrPin):

@@ -24,7 +24,7 @@ func connect(t *testing.T, n *node, conf *tls.Config) (*tls.Conn, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	conn, err := dialTLS(ctx, dialTCP, n.address, conf)
+	conn, err := dialTLS(ctx, DialTCP, n.address, conf)
 	if err == nil {
 		t.Cleanup(func() { conn.NetConn().Close() })
 		conn.SetDeadline(time.Now().Add(2 * time.Minute))

@@ -145,7 +145,7 @@ func (l *link) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 
 // dialTCP opens a connection that is a user of the link. If the link ends, it is closed below TLS, so that the peer can't delay that.
 func (l *link) dialTCP(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := dialTCP(ctx, address)
+	conn, err := l.client.open(ctx, address)
 	if err != nil {
 		return nil, err
 	}

@@ -137,7 +137,7 @@ func (s *raftStream) Dial(address raft.ServerAddress, timeout time.Duration) (ne
 	peer := s.peer(address)
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
-	conn, err := s.client.dial(ctx, dialTCP, peer, keys.ProtocolRaft)
+	conn, err := s.client.dial(ctx, s.client.open, peer, keys.ProtocolRaft)
 	if err != nil {
 		return nil, fmt.Errorf("dial raft on node %s: %w", peer.ID, err)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/consensus"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/cluster/lib/waitlock"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -26,7 +27,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type cluster struct {
 	t       *testing.T
 	grace   time.Duration
-	mu      sync.Mutex // guards the fields below
+	mu      waitlock.Mutex // guards the fields below
 	nodes   map[string]*clusterNode
 	refuses map[string]error // what Promote returns, by node
 
@@ -104,7 +105,7 @@ func (c *cluster) start(id string, join bool) error {
 		return err
 	}
 	manager, err := NewManager(Options{
-		Planner: Planner{Self: id, Grace: c.grace, Stable: 500 * time.Millisecond, Settle: time.Millisecond},
+		Planner: Planner{Self: id, Grace: c.grace},
 		Cluster: &view{c, n}, Group: func() Group { return group },
 	})
 	if err != nil {
@@ -283,71 +284,79 @@ func (v *view) Progress(_ context.Context, id string) (index, bytes uint64, err 
 }
 
 func TestVotersFollowTheMembers(t *testing.T) {
-	c := newCluster(t, 300*time.Millisecond)
-	c.join("a", "r1")
-	c.join("b", "r1")
-	c.awaitVoters("a") // an even number would need all to agree
-	c.join("c", "r2")
-	c.awaitVoters("a", "b", "c")
-	c.join("d", "r2")
-	c.join("e", "r3")
-	c.awaitVoters("a", "b", "c", "d", "e")
+	testwait.Simulate(t, func(t *testing.T) {
+		c := newCluster(t, 300*time.Millisecond)
+		c.join("a", "r1")
+		c.join("b", "r1")
+		c.awaitVoters("a") // an even number would need all to agree
+		c.join("c", "r2")
+		c.awaitVoters("a", "b", "c")
+		c.join("d", "r2")
+		c.join("e", "r3")
+		c.awaitVoters("a", "b", "c", "d", "e")
 
-	// A dead voter is replaced.
-	c.join("f", "r3")
-	c.kill("b")
-	c.awaitVoters("a", "c", "d", "e", "f")
-	// So is a dead leader, by its successor.
-	c.join("g", "r1")
-	leader := c.leader().ID
-	c.kill(leader)
-	want := slices.DeleteFunc([]string{"a", "c", "d", "e", "f", "g"}, func(id string) bool { return id == leader })
-	c.awaitVoters(want...)
-	// Without a candidate, the dead voter stays.
-	c.kill(want[0])
-	c.awaitVoters(want...)
+		// A dead voter is replaced.
+		c.join("f", "r3")
+		c.kill("b")
+		c.awaitVoters("a", "c", "d", "e", "f")
+		// So is a dead leader, by its successor.
+		c.join("g", "r1")
+		leader := c.leader().ID
+		c.kill(leader)
+		want := slices.DeleteFunc([]string{"a", "c", "d", "e", "f", "g"}, func(id string) bool { return id == leader })
+		c.awaitVoters(want...)
+		// Without a candidate, the dead voter stays.
+		c.kill(want[0])
+		c.awaitVoters(want...)
+	})
 }
 
 func TestLeaderTransfersLeadershipBeforeItsDemotion(t *testing.T) {
-	c := newCluster(t, time.Minute)
-	for _, id := range []string{"a", "b", "c", "d"} {
-		c.join(id, "r1")
-	}
-	c.eventually("three voters", func() bool { return len(c.voters()) == 3 && len(c.marked()) == 3 })
-	leader := c.leader()
-	c.mu.Lock()
-	leader.Never = true
-	c.mu.Unlock()
-	want := slices.DeleteFunc([]string{"a", "b", "c", "d"}, func(id string) bool { return id == leader.ID })
-	c.awaitVoters(want...)
-	c.eventually("the old leader to close raft", func() bool {
+	testwait.Simulate(t, func(t *testing.T) {
+		c := newCluster(t, time.Minute)
+		for _, id := range []string{"a", "b", "c", "d"} {
+			c.join(id, "r1")
+		}
+		c.eventually("three voters", func() bool { return len(c.voters()) == 3 && len(c.marked()) == 3 })
+		leader := c.leader()
 		c.mu.Lock()
-		defer c.mu.Unlock()
-		return leader.Consensus == nil
+		leader.Never = true
+		c.mu.Unlock()
+		want := slices.DeleteFunc([]string{"a", "b", "c", "d"}, func(id string) bool { return id == leader.ID })
+		c.awaitVoters(want...)
+		c.eventually("the old leader to close raft", func() bool {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return leader.Consensus == nil
+		})
 	})
 }
 
 func TestDrainingLeaderTransfersLeadership(t *testing.T) {
-	c := newCluster(t, time.Minute)
-	for _, id := range []string{"a", "b", "c"} {
-		c.join(id, "r1")
-	}
-	c.awaitVoters("a", "b", "c")
-	leader := c.leader()
-	c.mu.Lock()
-	leader.Draining = true
-	c.mu.Unlock()
-	c.eventually("another leader", func() bool { l := c.leader(); return l != nil && l != leader })
-	c.awaitVoters("a", "b", "c")
+	testwait.Simulate(t, func(t *testing.T) {
+		c := newCluster(t, time.Minute)
+		for _, id := range []string{"a", "b", "c"} {
+			c.join(id, "r1")
+		}
+		c.awaitVoters("a", "b", "c")
+		leader := c.leader()
+		c.mu.Lock()
+		leader.Draining = true
+		c.mu.Unlock()
+		c.eventually("another leader", func() bool { l := c.leader(); return l != nil && l != leader })
+		c.awaitVoters("a", "b", "c")
+	})
 }
 
 func TestNodeThatCannotBePromotedIsSkipped(t *testing.T) {
-	c := newCluster(t, time.Minute)
-	c.refuses["b"] = errors.New("disk full")
-	for _, id := range []string{"a", "b", "c"} {
-		c.join(id, "r1")
-	}
-	c.eventually("the only voter", func() bool { return slices.Equal(c.voters(), []string{"a"}) })
-	c.join("d", "r1")
-	c.awaitVoters("a", "c", "d")
+	testwait.Simulate(t, func(t *testing.T) {
+		c := newCluster(t, time.Minute)
+		c.refuses["b"] = errors.New("disk full")
+		for _, id := range []string{"a", "b", "c"} {
+			c.join(id, "r1")
+		}
+		c.eventually("the only voter", func() bool { return slices.Equal(c.voters(), []string{"a"}) })
+		c.join("d", "r1")
+		c.awaitVoters("a", "c", "d")
+	})
 }

@@ -86,20 +86,19 @@ type Step struct {
 
 func (s Step) String() string { return fmt.Sprintf("%s %s: %s", s.Action, s.NodeID, s.Reason) }
 
-// Defaults of a Planner.
+// DefaultGrace is the default of [Planner.Grace].
+const DefaultGrace = 10 * time.Second
+
 const (
-	DefaultGrace  = 10 * time.Second
-	DefaultStable = 30 * time.Second
-	DefaultSettle = 500 * time.Millisecond
+	stableAfter  = 30 * time.Second       // how long the cluster must be stable before voters are moved for a better distribution
+	settledAfter = 500 * time.Millisecond // how long a member must be alive before it may become a voter
 )
 
 // Planner contains what the steps depend on, in addition to members and group.
 type Planner struct {
 	Self string // this node, the leader
 
-	Grace  time.Duration // how long a voter must be dead before it is replaced; 0: DefaultGrace
-	Stable time.Duration // how long the cluster must be stable before voters are moved for a better distribution; 0: DefaultStable
-	Settle time.Duration // how long a member must be alive before it may become a voter; 0: DefaultSettle
+	Grace time.Duration // how long a voter must be dead before it is replaced; 0: DefaultGrace
 }
 
 // Plan returns the next single step. The parameter "changed" is the time of the previous step, or zero if that step was long ago.
@@ -266,7 +265,7 @@ func (s *survey) spread() (Step, bool) {
 		return Step{}, false
 	}
 	c := s.best()
-	if c == nil || s.now.Sub(c.member.Since) < s.planner.Stable {
+	if c == nil || s.now.Sub(c.member.Since) < stableAfter {
 		return Step{}, false
 	}
 	if !s.cost(with(s.voters, c), len(s.voters)).better(s.cost(s.voters, 0)) {

@@ -372,11 +372,9 @@ func TestPlannerWaitsForItsPeriods(t *testing.T) {
 		wait    time.Duration
 	}{
 		{"*a@r1 b@r1 c@r1", Planner{}, 500 * time.Millisecond},
-		{"*a@r1 b@r1 c@r1", Planner{Settle: time.Minute}, time.Minute},
 		{"*a@r1 +b@r1 d@r1 +c@r1:x", Planner{}, 10 * time.Second},
 		{"*a@r1 +b@r1 d@r1 +c@r1:x", Planner{Grace: time.Minute}, time.Minute},
 		{"*a@r1 +b@r1 +c@r2 d@r3", Planner{}, 30 * time.Second},
-		{"*a@r1 +b@r1 +c@r2 d@r3", Planner{Stable: time.Minute}, time.Minute},
 	} {
 		self, members, servers := parseCluster(tt.cluster)
 		tt.planner.Self, members[len(members)-1].Since = self, noon

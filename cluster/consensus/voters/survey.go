@@ -48,8 +48,6 @@ type survey struct {
 
 func (p Planner) survey(members []Candidate, servers []consensus.Server, changed, now time.Time) *survey {
 	p.Grace = cmp.Or(p.Grace, DefaultGrace)
-	p.Stable = cmp.Or(p.Stable, DefaultStable)
-	p.Settle = cmp.Or(p.Settle, DefaultSettle)
 
 	s := &survey{planner: p, changed: changed, now: now, nodes: make(map[string]*node)}
 	for _, m := range members {
@@ -197,16 +195,16 @@ func (s *survey) ready(n *node) bool {
 
 	mayVote := !m.Never && m.Compatible
 	isAvailable := !m.Draining && !m.Resting
-	hasSettled := s.now.Sub(m.Since) >= s.planner.Settle
+	hasSettled := s.now.Sub(m.Since) >= settledAfter
 	return mayVote && isAvailable && hasSettled
 }
 
 // stable reports whether neither the group nor its voters have changed for a while.
 func (s *survey) stable() bool {
-	if s.now.Sub(s.changed) < s.planner.Stable {
+	if s.now.Sub(s.changed) < stableAfter {
 		return false
 	}
-	return !slices.ContainsFunc(s.voters, func(v *node) bool { return !v.alive() || s.now.Sub(v.member.Since) < s.planner.Stable })
+	return !slices.ContainsFunc(s.voters, func(v *node) bool { return !v.alive() || s.now.Sub(v.member.Since) < stableAfter })
 }
 
 // cost rates a set of voters. Fields are compared in order; less is better.

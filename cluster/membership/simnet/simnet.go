@@ -7,6 +7,8 @@
 // lost: packets disappear, and a dial waits for its whole timeout, as with a firewall that
 // drops packets.
 //
+// [Loopback] is a simpler network without faults, for the ports of whole nodes.
+//
 // In a synctest bubble, close the nodes and then sleep for half a minute before its first
 // function returns, because memberlist's pending operations end by timeouts.
 package simnet
