@@ -8,7 +8,7 @@ SHELL := /bin/bash -eu -o pipefail
 export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 # The compiler needs a third less time if it collects less garbage. An exported GOGC would also reach tests and nodes.
 # `make build` and `make run` do without it, because they also run on machines with little memory.
-check check-static test test-integration race race-quick e2e e2e-full: export GOFLAGS := $(GOFLAGS) '-toolexec=env GOGC=400 GOMEMLIMIT=1500MiB'
+check check-static test test-integration race race-changed e2e full-tools: export GOFLAGS := $(GOFLAGS) '-toolexec=env GOGC=400 GOMEMLIMIT=1500MiB'
 # On Linux, Go looks only for GCC.
 ifeq ($(origin CC)$(shell command -v gcc),default)
 ifneq ($(shell command -v clang++),)
@@ -32,8 +32,9 @@ C_COMPILER = $(if $(filter default,$(origin CC)),$$(go env CC),$(CC))
 MOLD       = $(shell $(C_COMPILER) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo -extldflags=-fuse-ld=mold)
 TEST_FLAGS = -vet=off -ldflags='-w $(MOLD)'
 # More packages run at once than there are processors, because many tests mostly wait. The time limit is for a very busy machine.
-QUICK_TESTS = -short $(TEST_FLAGS) -timeout 60m -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
-LONG_TESTS  = -count=1 $(TEST_FLAGS)
+SIDE_BY_SIDE = -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
+QUICK_TESTS  = -short $(TEST_FLAGS) -timeout 60m $(SIDE_BY_SIDE)
+LONG_TESTS   = -count=1 $(TEST_FLAGS)
 
 # macOS has shasum, and older versions lack sha256sum.
 SHA256 := $(if $(shell command -v sha256sum),sha256sum,shasum -a 256)
@@ -114,7 +115,7 @@ $(SETUPS): setup-%:
 ##@ Test
 
 # End-to-end tests use the binary that was built, instead of linking one for each package.
-check-client test test-integration e2e e2e-full chaos soak life conformance: export TALLYGATE_E2E_BINARY := $(CURDIR)/bin/tallygate
+check-client test test-integration e2e e2e-operators e2e-load e2e-clients chaos soak life conformance: export TALLYGATE_E2E_BINARY := $(CURDIR)/bin/tallygate
 
 # Without npm, the tests that need axe-core are skipped.
 .PHONY: test-modules
@@ -256,10 +257,11 @@ screenshots: build setup-pictures ## The pictures that the docs use, of a real n
 
 ##@ Test in depth
 
-.PHONY: e2e
-e2e: export TALLYGATE_E2E_CLIENT := $(CURDIR)/$(CLIENT)
-e2e: build $(CLIENT) test-tools ## Only the end-to-end tests, also the long ones; the client sends their commands
-	go test $(LONG_TESTS) -timeout 60m -v ./scripts/e2e/...
+# Each of these targets is one test command, and together they run every test once, in its longest form.
+LONG_TARGETS := race e2e e2e-operators e2e-load e2e-clients life chaos
+
+.PHONY: e2e-full
+e2e-full: full-tools $(LONG_TARGETS) ## All tests, by the targets from race to chaos; as root
 
 # The binary of a released commit. Tests can't download its modules, because their network is closed.
 bin/released/%/tallygate: | setup-build
@@ -272,17 +274,44 @@ ENGINES := $(TOOLS)/versitygw $(TOOLS)/trino-server $(TOOLS)/deltalake-python $(
 
 FULL_TOOLS := $(addprefix $(TOOLS)/,helm caddy gitea nfpm powershell/pwsh conformance regctl oras containerd-2/ctr moby-2/dockerd imagecopy mailpit)
 
-# e2e comes after the tools, so that it runs the tests that need them. The last three lines run what needs a flag.
-.PHONY: e2e-full
-e2e-full: setup-clients $(FULL_TOOLS) $(ENGINES) e2e ## All tests: the long ones, and those with every container client, helm, Caddy, Gitea, PowerShell, an S3 server, Trino and mail servers; as root. MATRIX=FILE writes what was run
-	VERSITYGW=$(TOOLS)/versitygw go test $(LONG_TESTS) -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/e2e)
+.PHONY: full-tools
+full-tools: test-tools setup-clients $(FULL_TOOLS) $(ENGINES) ## Install what long tests skip without: all container clients, helm, Caddy, Gitea, PowerShell, an S3 server, Trino, mail servers
+
+.PHONY: race
+race: test-modules ## The tests of all packages outside scripts, also the long ones, under the race detector
+	VERSITYGW=$(wildcard $(TOOLS)/versitygw) go test -race $(LONG_TESTS) -timeout 90m $(SIDE_BY_SIDE) $(VERBOSE) $(filter-out $(call packages,./scripts/...),$(call packages,$(HEAVY) ./...))
+
+# The race detector makes these skip some tests.
+UNRACED := ./routing
+
+# These have their own targets.
+E2E_APART := $(addprefix ./scripts/e2e/,load clients life cluster)
+
+.PHONY: e2e
+e2e chaos: export TALLYGATE_E2E_CLIENT := $(CURDIR)/$(CLIENT)
+e2e: build $(CLIENT) test-tools ## The tests in scripts, also the long ones, except those of the next five targets; the client sends their commands
+	go test $(LONG_TESTS) -timeout 90m $(SIDE_BY_SIDE) -v $(filter-out $(call packages,$(E2E_APART)),$(call packages,./scripts/e2e/... ./scripts/... $(UNRACED)))
+
+.PHONY: e2e-operators
+e2e-operators: build test-tools ## The browser tests that need an idle machine
 	go test $(LONG_TESTS) -timeout 20m -v -run 'TestOperators|TestEachType' ./scripts/e2e -long
+
+.PHONY: e2e-load
+e2e-load: build test-tools ## 5,000 pulls, and 100 blobs of 100 MiB
 	go test $(LONG_TESTS) -timeout 20m -v ./scripts/e2e/load -full
+
+.PHONY: e2e-clients
+e2e-clients: build full-tools ## Every container client in every case; as root. MATRIX=FILE writes what was run
 	go test $(LONG_TESTS) -timeout 20m -v ./scripts/e2e/clients -full $(if $(MATRIX),-write $(abspath $(MATRIX)))
+
+# Nodes often wait for their timers, so more sequences run at once than there are processors.
+.PHONY: life
+life: build ## Random sequences of imports, corrections, transfers, restores and more: do the figures stay true? SEEDS=20 of STEPS=40; SEED=N or PLAY=STEP,... repeats one; KINDS=NAME,... selects steps
+	go test $(LONG_TESTS) -timeout 0 -v -parallel $$(($$(getconf _NPROCESSORS_ONLN) * 2)) ./scripts/e2e/life -seeds $(SEEDS) -steps $(STEPS) -seed $(SEED) -play '$(PLAY)' -kinds '$(KINDS)' $(if $(PATIENCE),-patience $(PATIENCE)) -artifacts -outputdir $(CURDIR)/bin
 
 # These tests mostly wait, so more of them run at once than there are processors.
 .PHONY: chaos
-chaos: build setup-test $(patsubst %,bin/released/%/tallygate,$(PREVIOUS) d301c647) ## The long cluster tests: kills, power and network cuts, damaged files, garbage, upgrades, pairs of operations; as root. SEED=N repeats a run; JOBS=1 runs one test at a time; SHARD=2/3 runs the second of three parts
+chaos: build $(CLIENT) setup-test $(patsubst %,bin/released/%/tallygate,$(PREVIOUS) d301c647) ## The long cluster tests: kills, power and network cuts, damaged files, garbage, upgrades, pairs of operations; as root. SEED=N repeats a run; JOBS=1 runs one test at a time; SHARD=2/3 runs the second of three parts
 	go test -c $(TEST_FLAGS) -o bin/chaos.test ./scripts/e2e/cluster
 	scripts/chaos.sh bin/chaos.test $(or $(JOBS),$$(($$(getconf _NPROCESSORS_ONLN) + 1))) $(or $(SHARD),1/1) \
 		-test.timeout 60m -test.artifacts -test.outputdir $(CURDIR)/bin -long -seed $(SEED)
@@ -291,30 +320,20 @@ chaos: build setup-test $(patsubst %,bin/released/%/tallygate,$(PREVIOUS) d301c6
 soak: build setup-test ## Half an hour of load with a fault every minute: does anything grow, get lost or count twice? As root. DURATION=2h, SEED=N
 	go test $(LONG_TESTS) -timeout 0 -v ./scripts/e2e/soak -duration $(DURATION) -seed $(SEED) -curves $(CURDIR)/bin/soak.csv
 
-# Nodes often wait for their timers, so more sequences run at once than there are processors.
-.PHONY: life
-life: build ## Random sequences of imports, corrections, transfers, restores and more: do the figures stay true? SEEDS=20 of STEPS=40; SEED=N or PLAY=STEP,... repeats one; KINDS=NAME,... selects steps
-	go test $(LONG_TESTS) -timeout 0 -v -parallel $$(($$(getconf _NPROCESSORS_ONLN) * 2)) ./scripts/e2e/life -seeds $(SEEDS) -steps $(STEPS) -seed $(SEED) -play '$(PLAY)' -kinds '$(KINDS)' $(if $(PATIENCE),-patience $(PATIENCE)) -artifacts -outputdir $(CURDIR)/bin
-
 .PHONY: conformance
 conformance: build setup-test $(TOOLS)/conformance ## The OCI conformance suite, at a registry and through the gateway
 	go test $(LONG_TESTS) -timeout 10m -v -run Conformance ./scripts/e2e
-
-.PHONY: race
-race: test-modules ## Unit tests under the race detector
-	go test -race $(LONG_TESTS) -timeout 60m $(VERBOSE) $$(go list ./... | grep -v /scripts/)
-
-# Packages that start goroutines, with `go` or with a method Go. `make race` also has those whose actors others start.
-CONCURRENT = $(sort $(dir $(shell grep -lE '^\s+go [a-zA-Z]|\.Go\b' $(filter-out %_test.go scripts/%,$(shell git ls-files -co --exclude-standard '*.go')))))
 
 # These take long to try many inputs, one after the other, on code that other tests also run. `make race` has them.
 SWEEPS := TestPagesHideOtherOrganizations/sweep TestNoLinkIsLocalOnceTheAddressIsSet TestAFilterMeansTheSameAtEveryEntrance \
 	TestChangesOfAPackageAtEveryEntrance FuzzExclusionsInSQLAgreeWithTheJudge TestDamagedLogCostsOnlyWhatTheSpoolRepeats \
 	TestMergeKeepsTheFullerVersionOfAnExpiredDay
 
-.PHONY: race-quick
-race-quick: test-modules ## The quick tests of the packages with goroutines of their own, under the race detector
-	go test -race $(QUICK_TESTS) -skip '$(subst $(space),|,$(strip $(SWEEPS)))' $(addprefix ./,$(CONCURRENT))
+.PHONY: race-changed
+race-changed: test-modules ## The quick tests of the packages that differ from BASE (main), or else of those in the last commit, under the race detector
+	@changed=$$(scripts/changed.sh $(BASE)); \
+	if [ -z "$$changed" ]; then echo "No package outside scripts has changed."; exit; fi; \
+	go test -race $(QUICK_TESTS) -skip '$(subst $(space),|,$(strip $(SWEEPS)))' $$changed
 
 .PHONY: mutants
 mutants: setup-test $(TOOLS)/gremlins ## Small faults that no test catches, in the lines that differ from BASE (main). PACKAGE=routing/table/template takes a whole package
@@ -354,11 +373,17 @@ profile: build setup-bench ## Flame graphs and profiles of a node under load, in
 
 ##@ Release
 
-# e2e-full runs the tests of both tiers and of `make check` in their long form, so these are no steps of their own.
-.PHONY: verify
+# The long targets include the tests of both tiers and of `make check`, so these are no steps of their own.
+VERIFY_STEPS := check-static other-clients $(LONG_TARGETS) package-test 'guard BASE=$(PREVIOUS)'
+
+.PHONY: verify verify-steps
 verify: export REQUIRE_PACKAGES := 1
-verify: setup-build ## All that a release needs, with a line for each step; takes hours, as root. It continues where it stopped on the same commit
-	@go run ./scripts/verify -logs bin/verify check-static other-clients race life chaos e2e-full package-test 'guard BASE=$(PREVIOUS)'
+verify: setup-build full-tools ## All that a release needs, with a line for each step; takes hours, as root. It continues where it stopped on the same commit
+	@go run ./scripts/verify -logs bin/verify $(VERIFY_STEPS)
+
+# The nightly workflow makes a job of each line.
+verify-steps:
+	@printf '%s\n' $(VERIFY_STEPS)
 
 .PHONY: package
 package: bin/linux-$(ARCH)/tallygate $(TOOLS)/nfpm ## A Debian package, into bin/

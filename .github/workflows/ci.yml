@@ -14,6 +14,10 @@ concurrency:
 
 jobs:
   ci:
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [check, test, test-integration, race-changed] # those of .ci/run
     runs-on: ubuntu-latest
     timeout-minutes: 90
     # The Makefile installs Debian's packages, and end-to-end tests make network namespaces.
@@ -22,6 +26,7 @@ jobs:
       options: --privileged --init
     env:
       REQUIRE_VULNERABILITY_DATABASE: 1
+      BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -44,6 +49,6 @@ jobs:
           path: |
             ${{ steps.go.outputs.build }}
             ${{ steps.go.outputs.modules }}
-          key: ${{ steps.go.outputs.version }}-${{ runner.arch }}-${{ hashFiles('go.sum', 'Makefile', 'scripts/setup/tools.mk') }}
-          restore-keys: ${{ steps.go.outputs.version }}-${{ runner.arch }}-
-      - run: .ci/run
+          key: ${{ steps.go.outputs.version }}-${{ runner.arch }}-${{ matrix.target }}-${{ hashFiles('go.sum', 'Makefile', 'scripts/setup/tools.mk') }}
+          restore-keys: ${{ steps.go.outputs.version }}-${{ runner.arch }}-${{ matrix.target }}-
+      - run: .ci/run ${{ matrix.target }}

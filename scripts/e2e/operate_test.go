@@ -114,7 +114,7 @@ func signIn(t *testing.T, ctx context.Context, n *harness.Node, user ...string) 
 // page.
 func TestOperatorsPagesInABrowser(t *testing.T) {
 	if !*long {
-		t.Skip("runs in make e2e-full: it needs -long")
+		t.Skip("runs in make e2e-operators: it needs an idle machine")
 	}
 	n := harness.StartNode(t)
 	ctx := openTab(t)
@@ -153,7 +153,7 @@ const failingChecks = `[...document.querySelectorAll("#checks li")].map((check) 
 // leader.
 func TestOperatorsSeeANodeDieAndReturn(t *testing.T) {
 	if !*long {
-		t.Skip("runs in make e2e-full: it needs -long")
+		t.Skip("runs in make e2e-operators: it needs an idle machine")
 	}
 	nodes := startCluster(t)
 	ctx := openTab(t)

@@ -22,7 +22,7 @@ import (
 func TestEachTypeCanBeCreatedServedAndCounted(t *testing.T) {
 	t.Parallel()
 	if !*long {
-		t.Skip("runs in make e2e-full: it creates six packages in a browser")
+		t.Skip("runs in make e2e-operators: it creates six packages in a browser")
 	}
 	harness.Needs(t, "curl", "skopeo", "python3", "pip3")
 	ctx := openTab(t)

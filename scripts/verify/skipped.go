@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	// testResult matches the line of a test in the output of `go test -v`. `make e2e-full` lists every test in this way.
+	// testResult matches the line of a test in the output of `go test -v`. All steps list their tests in this way.
 	testResult = regexp.MustCompile(`(?m)^\s*--- (PASS|FAIL|SKIP): (\S+) \(`)
 
 	// skipNotice matches the lines in which scripts and the Makefile say what they leave out.

@@ -34,7 +34,7 @@ func (r *report) row(t *testing.T, m *machine, c client) *reportRow {
 
 const reportHead = `# Container clients
 
-<!-- Written by the tests: make e2e-full MATRIX=docs/reference/clients.md -->
+<!-- Written by the tests: make e2e-clients MATRIX=docs/reference/clients.md -->
 
 These clients pull images through the gateway over HTTPS, by tag and by digest, and each pull is counted once, with its tag.
 
