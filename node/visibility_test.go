@@ -122,7 +122,7 @@ func TestPagesHideOtherOrganizations(t *testing.T) {
 	}
 	places := []url.Values{{}, {"owner": {"orbit"}}, {"organization": {"orbit"}}, {"in": {"p-orbit"}}, {"package": {"p-orbit"}}, {"package!": {"p-orbit"}}, {"from": {"orbit"}}, {"url": {"http://air.example/air/1.tgz"}, "sample": {"http://air.example/air/1.tgz"}, "type": {"file"}, "owner": {"acme"}}}
 	places = append(places, url.Values{"package": {"p-kite"}}, url.Values{"in": {"p-kite"}}, url.Values{"in": {"p-kite"}, "package": {"p-orbit"}}, url.Values{"owner": {"orbit"}, "q": {"e"}, "person": {"kim"}},
-		url.Values{"q": {"air.example/air/1.tgz"}}, url.Values{"q": {"air.example/air/1"}, "url": {"air.example/air/1"}}, url.Values{"owner": {"kim"}})
+		url.Values{"q": {"air.example/air/1.tgz"}}, url.Values{"q": {"air.example/air/1"}, "url": {"air.example/air/1"}}, url.Values{"owner": {"kim"}}, url.Values{"q": {"e"}})
 	edges := []url.Values{ // the parameters that select statistics
 		{"owner": {"orbit"}},
 		{"q": {"e"}},
