@@ -5,12 +5,14 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/duckdb/duckdb-go/v2"
 	"github.com/google/uuid"
 
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
@@ -84,10 +86,13 @@ func (s *Store) completeUniques(ctx context.Context) error {
 
 // uniqueTableIsUsable reports whether unique_ids exists, and is as complete as it can be.
 func (s *Store) uniqueTableIsUsable(ctx context.Context) (bool, error) {
-	var exists bool
-	err := s.engine.writer.QueryRowContext(ctx, `SELECT EXISTS (FROM duckdb_columns()
-		WHERE database_name = current_database() AND table_name = 'unique_ids' AND column_name = 'kind')`).Scan(&exists)
-	if err != nil || !exists {
+	// duckdb_columns() wouldn't fail without the table, but it binds all of DuckDB's own views, which takes 20 ms at each start.
+	var hasKinds bool
+	err := s.engine.writer.QueryRowContext(ctx, `SELECT EXISTS (FROM pragma_table_info('unique_ids') WHERE name = 'kind')`).Scan(&hasKinds)
+	if fault, ok := errors.AsType[*duckdb.Error](err); ok && fault.Type == duckdb.ErrorTypeCatalog {
+		return false, nil
+	}
+	if err != nil || !hasKinds {
 		return false, err
 	}
 	if s.Partial() {
