@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/durable"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // An archive may keep rows longer than the store. The store then holds its rows beyond the retention, until the archive has
@@ -230,13 +231,9 @@ func (m *monthFolder) retainedDays(month time.Time) (days []int64) {
 
 // listEmptyDays adds the days that have no rows to rolled_days, so that they can be marked as expired.
 func (s *Store) listEmptyDays(ctx context.Context, tx *sql.Tx, days []int64) error {
-	for _, day := range days {
-		if s.days.rolled[day] {
-			continue
-		}
-		if err := run(ctx, tx, "INSERT INTO rolled_days VALUES ("+dayDate(day)+", now()::TIMESTAMP, false, NULL, NULL)"); err != nil {
-			return err
-		}
+	empty := slices.DeleteFunc(slices.Clone(days), func(day int64) bool { return s.days.rolled[day] })
+	if len(empty) == 0 {
+		return nil
 	}
-	return nil
+	return run(ctx, tx, "INSERT INTO rolled_days SELECT unnest(["+slicesx.Join(empty, ", ", dayDate)+"]), now()::TIMESTAMP, false, NULL, NULL")
 }
