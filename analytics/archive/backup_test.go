@@ -28,13 +28,14 @@ import (
 type history struct {
 	*store.Store
 	t        *testing.T
+	options  store.Options
 	node     string
 	sequence uint64
 }
 
 func newHistory(t *testing.T, node string, o store.Options) *history {
 	o.Clock = func(now time.Time) (time.Time, error) { return now, nil }
-	return &history{Store: openStore(t, o), t: t, node: node}
+	return &history{Store: openStore(t, o), t: t, options: o, node: node}
 }
 
 func daysAgo(n int) time.Time { return time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, -n) }
@@ -206,15 +207,20 @@ func TestMonthThatWaitsForItsRewriteIsRestored(t *testing.T) {
 	}
 }
 
-// archiveOfEachKind returns an archive with a month, a day and totals, and the names of these files.
-func archiveOfEachKind(t *testing.T) (h *history, dir string, names map[string]string) {
-	h = newHistory(t, "n1", store.Options{Retention: 300 * 24 * time.Hour})
+var eachKindFixture = fixture{build: func(t *testing.T) (*history, string) {
+	h := newHistory(t, "n1", store.Options{Retention: 300 * 24 * time.Hour})
 	h.download("p", daysAgo(350), "")
 	h.download("p", daysAgo(200), "")
 	h.download("p", daysAgo(3), "")
 	h.age()
 	to, dir := newDirectory(t)
 	require.NoError(t, newArchive(t, to, "n1", h, 0).Sync(t.Context()))
+	return h, dir
+}}
+
+// archiveOfEachKind returns an archive with a month, a day and totals, and the names of these files.
+func archiveOfEachKind(t *testing.T) (h *history, dir string, names map[string]string) {
+	h, dir = eachKindFixture.open(t)
 
 	names = map[string]string{"list": listFile}
 	for _, name := range listFiles(t, dir) {

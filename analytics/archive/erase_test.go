@@ -58,7 +58,11 @@ func (h *history) personalDownload(at time.Time) {
 
 // personalArchive returns an archive whose table has the downloads 1 to 4. A sealed file has 1 and 2, and another has 3. A spare
 // file has 8, and a kept one has 9. The downloads 1, 8 and 9 have an e-mail address.
-func personalArchive(t *testing.T) (h *history, dir string) {
+func personalArchive(t *testing.T) (h *history, dir string) { return personalFixture.open(t) }
+
+var personalFixture = fixture{build: buildPersonalArchive}
+
+func buildPersonalArchive(t *testing.T) (h *history, dir string) {
 	holding := func(sequence uint64) *history {
 		h := newHistory(t, "n1", store.Options{Retention: nodeRetention, HasArchive: true})
 		require.NoError(t, h.HoldRows(true))

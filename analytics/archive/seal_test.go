@@ -27,6 +27,13 @@ const (
 
 // oldHistory has the downloads 1 and 2 in months beyond the node's retention, and 3 within it.
 func oldHistory(t *testing.T) *history {
+	h, _ := oldFixture.open(t)
+	return h
+}
+
+var oldFixture = fixture{build: func(t *testing.T) (*history, string) { return buildOldHistory(t), t.TempDir() }}
+
+func buildOldHistory(t *testing.T) *history {
 	h := newHistory(t, "n1", store.Options{Retention: nodeRetention, HasArchive: true})
 	h.download("p", daysAgo(400), "")
 	h.download("p", daysAgo(200), "")
@@ -47,16 +54,24 @@ func rowsOf(t *testing.T, s *store.Store) string {
 
 // sealedArchive returns an archive that keeps all rows, and has sealed the old months of its history.
 func sealedArchive(t *testing.T) (h *history, to Destination, dir string) {
-	h = oldHistory(t)
-	to, dir = newDirectory(t)
+	h, dir = sealedFixture.open(t)
+	return h, directory(dir), dir
+}
+
+var sealedFixture = fixture{build: buildSealedArchive}
+
+func buildSealedArchive(t *testing.T) (*history, string) {
+	h := buildOldHistory(t)
+	to, dir := newDirectory(t)
 	a := keeping(newArchive(t, to, "n1", h, nodeRetention), 0)
 	syncAt(t, a, afterGrace)
 	syncAt(t, a, afterGrace) // copies the totals
-	return h, to, dir
+	return h, dir
 }
 
 func TestArchiveKeepsTheMonthsThatTheNodeDeletes(t *testing.T) {
-	h, to, dir := sealedArchive(t)
+	h, dir := buildSealedArchive(t) // without a restart, which would hide a wrong state in the store's memory
+	to := directory(dir)
 	if got := rowsOf(t, h.Store); got != "3" {
 		t.Errorf("the node has %q, want 3", got)
 	}
