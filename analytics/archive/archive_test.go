@@ -471,7 +471,7 @@ func TestBucketContainsEachEventOnceAfterAnInterruptedMove(t *testing.T) {
 		}
 
 		copied := filepath.Join(t.TempDir(), "copy")
-		for last, ended := 0, false; !ended; last++ { // the next copy is interrupted, and the node restarts
+		for last, ended := 0, false; !ended; last += 2 { // the next copy is interrupted, and the node restarts
 			require.NoError(t, errors.Join(os.RemoveAll(copied), os.CopyFS(copied, os.DirFS(dir))))
 			again, err := Open(copied, "")
 			require.NoError(t, err)

@@ -72,7 +72,8 @@ var eachOnce = map[string]int{
 	"anvil of 2026-11-24": 1, "bolt of 2026-11-24": 1, "crate of 2026-11-24": 1,
 }
 
-// stoppingDestination fails from a step on, as if the process had ended before or after it.
+// stoppingDestination fails from a step on, as if the process had ended before or after it. Each change is two steps,
+// so stopping after steps 1 and 2 leaves the same files. A test whose rounds change nothing else needs only the even steps.
 type stoppingDestination struct {
 	Destination
 	steps, last int

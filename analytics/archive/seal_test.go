@@ -145,6 +145,7 @@ func TestNoRowIsLostIfSealingEndsAtAnyStep(t *testing.T) {
 	syncAt(t, keeping(newArchive(t, originalArchive, "n1", original, nodeRetention), 0), 0)
 	require.NoError(t, original.Close(t.Context()))
 
+	previousState := ""
 	for last, ended := 0, false; !ended; last++ {
 		h := newHistory(t, "n1", store.Options{Dir: copyOfDir(t, filepath.Dir(original.Path())), Retention: nodeRetention, HasArchive: true})
 		dir := copyOfDir(t, originalDir)
@@ -159,7 +160,7 @@ func TestNoRowIsLostIfSealingEndsAtAnyStep(t *testing.T) {
 		// A change of the archive is two steps: it is made, and the node learns of it. Both leave the same files.
 		what := fmt.Sprint("stopped after step ", last)
 		hasNewFiles := last%2 == 1 || last == 0
-		if hasNewFiles || !testing.Short() {
+		if hasNewFiles {
 			back, _ := restored(t, dir)
 			if got, _, _ := strings.Cut(figures(t, back), ";"); got != want {
 				t.Errorf("%s: restored totals:\ngot  %s\nwant %s", what, got, want)
@@ -167,15 +168,28 @@ func TestNoRowIsLostIfSealingEndsAtAnyStep(t *testing.T) {
 			require.NoError(t, back.Close(t.Context()))
 		}
 
-		for _, later := range []time.Duration{3 * oneDay, 4 * oneDay} {
-			syncAt(t, newArchive(t, to, "n1", h, nodeRetention), later)
-			expectTable(t, what, dir, "1 2 3")
+		// With the files and the store of the step before, the next rounds would also be the same.
+		state := sealingState(t, h)
+		if hasNewFiles || state != previousState {
+			for _, later := range []time.Duration{3 * oneDay, 4 * oneDay} {
+				syncAt(t, newArchive(t, to, "n1", h, nodeRetention), later)
+				expectTable(t, what, dir, "1 2 3")
+			}
+			assert.Equal(t, "3", rowsOf(t, h.Store), "%s: rows on the node", what)
 		}
-		if got := rowsOf(t, h.Store); got != "3" {
-			t.Errorf("%s: the node has %q, want 3", what, got)
-		}
+
+		previousState = state
 		require.NoError(t, h.Close(t.Context()))
 	}
+}
+
+// sealingState describes all that a round can change in a store.
+func sealingState(t *testing.T, h *history) string {
+	t.Helper()
+	heldFor, err := h.HeldFor()
+	require.NoError(t, err)
+	expired, _ := h.ExpiredPeriods()
+	return fmt.Sprint(h.HoldsRows(), heldFor, expired, h.MonthFiles())
 }
 
 // lateStore gets an event just before a month expires.

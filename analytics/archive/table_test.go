@@ -193,7 +193,7 @@ func TestTableHasEachEventOnceAfterARoundThatEndsAtAnyStep(t *testing.T) {
 
 	h.age()
 	h.download("p", daysAgo(2), "corrected")
-	for last, ended := 0, false; !ended; last++ {
+	for last, ended := 0, false; !ended; last += 2 {
 		dir := copyOfDir(t, before)
 		stopping := &stoppingDestination{Destination: directory(dir), last: last}
 		_ = newArchive(t, stopping, "n1", h, 0).Sync(t.Context())
