@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -128,6 +129,15 @@ func restart(t testing.TB, s *Store) *Store {
 	t.Helper()
 	mustClose(t, s)
 	return open(t, s.opts)
+}
+
+// openCopy opens a copy of a closed store, with the same options.
+func openCopy(t testing.TB, closed *Store) *Store {
+	t.Helper()
+	o := closed.opts
+	o.Dir, o.Logger = t.TempDir(), nil
+	require.NoError(t, os.CopyFS(o.Dir, os.DirFS(closed.opts.Dir)))
+	return open(t, o)
 }
 
 // serve runs [Store.Serve] until the test ends.

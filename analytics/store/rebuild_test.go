@@ -146,6 +146,9 @@ func TestRebuildKeepsTheFilesThatNeedNoCorrection(t *testing.T) {
 	correction.UniqueID = "order-7"
 	late := downloadOf("7", dayOf2024(4, 9))
 
+	spring := springStore(t, Options{})
+	mustClose(t, spring)
+
 	for name, test := range map[string]struct {
 		event            *event.Event // written after the first copy
 		retention        time.Duration
@@ -158,7 +161,7 @@ func TestRebuildKeepsTheFilesThatNeedNoCorrection(t *testing.T) {
 		"a month that has partly expired": {retention: untilMidMarch(), rewrite: true, versions: "2 3 4 5 6", months: "Apr May"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			original := springStore(t, Options{})
+			original := openCopy(t, spring)
 			c := newCopies(t, original)
 
 			original.opts.Retention = test.retention

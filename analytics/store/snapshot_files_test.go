@@ -44,6 +44,9 @@ func TestABackupCarriesOnlyFilesWhoseRowsAreAllValid(t *testing.T) {
 		c.tell(s)
 	}
 
+	spring := springStore(t, Options{})
+	mustClose(t, spring)
+
 	for name, c := range map[string]struct {
 		change           func(*testing.T, *Store)
 		versions, months string
@@ -75,7 +78,7 @@ func TestABackupCarriesOnlyFilesWhoseRowsAreAllValid(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := springStore(t, Options{})
+			s := openCopy(t, spring)
 			if c.change != nil {
 				c.change(t, s)
 			}
