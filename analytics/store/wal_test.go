@@ -46,20 +46,21 @@ func TestDamagedLogCostsOnlyWhatTheSpoolRepeats(t *testing.T) {
 	for name, c := range map[string]struct {
 		damage    func(log []byte) []byte
 		leastRows int
+		isKept    bool // DuckDB refuses the log, so the store keeps a copy
 	}{
-		"zeros after its end":   {func(log []byte) []byte { return append(log, make([]byte, 4096)...) }, 21},
-		"zeros in its last row": {func(log []byte) []byte { clear(log[len(log)-100:]); return log }, 20},
+		"zeros after its end":   {func(log []byte) []byte { return append(log, make([]byte, 4096)...) }, 21, true},
+		"zeros in its last row": {func(log []byte) []byte { clear(log[len(log)-100:]); return log }, 20, true},
 		"a wrong bit near its end": {
-			func(log []byte) []byte { log[bytes.LastIndex(log, []byte("manifest-fetch"))] ^= 1; return log }, 20,
+			func(log []byte) []byte { log[bytes.LastIndex(log, []byte("manifest-fetch"))] ^= 1; return log }, 20, true,
 		},
-		"a lost page before its last": {func(log []byte) []byte { clear(log[len(log)-8192 : len(log)-4096]); return log }, 15},
-		"only zeros":                  {func(log []byte) []byte { clear(log); return log }, 1},
-		"other data":                  {func(log []byte) []byte { return bytes.Repeat([]byte("text"), 2000) }, 1},
+		"a lost page before its last": {func(log []byte) []byte { clear(log[len(log)-8192 : len(log)-4096]); return log }, 15, true},
+		"only zeros":                  {func(log []byte) []byte { clear(log); return log }, 1, false},
+		"other data":                  {func(log []byte) []byte { return bytes.Repeat([]byte("text"), 2000) }, 1, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			require.NoError(t, os.CopyFS(dir, os.DirFS(original)))
-			changeFile(t, filepath.Join(dir, DatabaseFile+".wal"), c.damage)
+			log := changeFile(t, filepath.Join(dir, DatabaseFile+".wal"), c.damage)
 
 			s := open(t, Options{Dir: dir})
 			require.NoError(t, s.Err())
@@ -68,20 +69,16 @@ func TestDamagedLogCostsOnlyWhatTheSpoolRepeats(t *testing.T) {
 				t.Errorf("%d rows are left, want at least %d", rows, c.leastRows)
 			}
 
+			if c.isKept {
+				aside, _ := filepath.Glob(filepath.Join(dir, "*.damaged-*"))
+				require.Len(t, aside, 1, "copies of the damaged log")
+				assert.Equal(t, int64(len(log)), fileSize(aside[0]), "size of the copy")
+			}
+
 			mustWrite(t, s, messages...)
 			expectRows(t, restart(t, s), "SELECT count(*), count(DISTINCT id) FROM events", "21,21")
 		})
 	}
-}
-
-func TestDamagedLogIsKept(t *testing.T) {
-	dir, _ := crashed(t)
-	log := changeFile(t, filepath.Join(dir, DatabaseFile+".wal"), func(log []byte) []byte { return append(log, make([]byte, 4096)...) })
-	open(t, Options{Dir: dir})
-
-	aside, _ := filepath.Glob(filepath.Join(dir, "*.damaged-*"))
-	require.Len(t, aside, 1, "copies of the damaged log")
-	assert.Equal(t, int64(len(log)), fileSize(aside[0]), "size of the copy")
 }
 
 func TestLogOfADamagedDatabaseStaysInPlace(t *testing.T) {
