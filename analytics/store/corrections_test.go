@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -468,19 +469,21 @@ func TestErasureRewritesFilesWithExpiredDays(t *testing.T) {
 }
 
 func TestScrubWaitsForReadersWithoutBlockingOthers(t *testing.T) {
-	s, c, later := open(t, Options{}), newCatalog(t), time.Now().Add(2*scrubDelay)
-	c.must(catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "a", Variable: "email"}})
-	c.tell(s)
-	rejudge(t, s)
+	synctest.Test(t, func(t *testing.T) {
+		s, c, later := open(t, Options{}), newCatalog(t), time.Now().Add(2*scrubDelay)
+		c.must(catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "a", Variable: "email"}})
+		c.tell(s)
+		rejudge(t, s)
 
-	reader, err := s.Conn(t.Context())
-	require.NoError(t, err)
-	scrubbed, err := s.Scrub(t.Context(), later)
-	assert.NoError(t, err, "with a reader")
-	assert.False(t, scrubbed, "scrubbed while a reader is open")
+		reader, err := s.Conn(t.Context())
+		require.NoError(t, err)
+		scrubbed, err := s.Scrub(t.Context(), later)
+		assert.NoError(t, err, "with a reader")
+		assert.False(t, scrubbed, "scrubbed while a reader is open")
 
-	reader.Close()
-	scrubbed, err = s.Scrub(t.Context(), later)
-	assert.NoError(t, err, "without a reader")
-	assert.True(t, scrubbed, "scrubbed after the reader has closed")
+		reader.Close()
+		scrubbed, err = s.Scrub(t.Context(), later)
+		assert.NoError(t, err, "without a reader")
+		assert.True(t, scrubbed, "scrubbed after the reader has closed")
+	})
 }
