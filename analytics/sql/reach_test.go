@@ -168,6 +168,22 @@ func (f *foundation) addViews(rows map[string]int64, scope sql.Scope) {
 	}
 }
 
+// knownParts holds the figures of single owners and packages, by query or scope. They are the same for all users.
+type knownParts map[string]map[string]int64
+
+// add adds the figures of a part to sums. It calls compute only the first time.
+func (k knownParts) add(sums map[string]int64, part any, compute func(figures map[string]int64)) {
+	key := fmt.Sprintf("%#v", part)
+	if k[key] == nil {
+		k[key] = map[string]int64{}
+		compute(k[key])
+	}
+
+	for name, n := range k[key] {
+		sums[name] += n
+	}
+}
+
 func TestAllMineIsTheSumOfEachOwner(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	f := newFoundation(t, random)
@@ -176,6 +192,7 @@ func TestAllMineIsTheSumOfEachOwner(t *testing.T) {
 		users = 20
 	}
 
+	parts := knownParts{}
 	for i := range users {
 		caller, single := f.addUser(fmt.Sprint("user", i), random)
 		view := f.catalog.View()
@@ -188,9 +205,9 @@ func TestAllMineIsTheSumOfEachOwner(t *testing.T) {
 
 		asked := map[string]bool{}
 		for _, q := range single {
-			f.addReports(want, q)
+			parts.add(want, q, func(figures map[string]int64) { f.addReports(figures, q) })
 			if one, _ := sql.ScopeOf(view, caller, q.Owner); !asked[q.Owner] {
-				f.addViews(want, one)
+				parts.add(want, one, func(figures map[string]int64) { f.addViews(figures, one) })
 			}
 			asked[q.Owner] = true
 		}
