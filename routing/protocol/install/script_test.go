@@ -46,6 +46,8 @@ type fixture struct {
 	programs []string // further ones
 	server   *httptest.Server
 
+	powerShell *powerShell // nil before the first script
+
 	mu       sync.Mutex // guards the rest
 	answer   Answer
 	content  []byte // nil answers 404
@@ -135,11 +137,21 @@ func (f *fixture) script() []byte {
 // run pipes script into the shell. Words are options of the script if they begin with a dash, and variables otherwise.
 func (f *fixture) run(script []byte, words ...string) (output string, status int) {
 	f.Helper()
-	args := []string{"-s", "--"}
 	if f.lang == PowerShell {
-		args = []string{"-NoProfile", "-NonInteractive", "-Command", `try { [Console]::In.ReadToEnd() | iex } catch { Write-Host "$_"; exit 1 }`}
+		output, status = f.runInPowerShell(script, words)
+	} else {
+		output, status = f.runInSh(script, words)
 	}
-	cmd := exec.CommandContext(f.Context(), f.shell[0], slices.Concat(f.shell[1:], args)...)
+
+	if _, err := os.Stat(filepath.Join(f.home, "pwned")); err == nil {
+		f.Fatalf("a text ran as a command:\n%s", output)
+	}
+	return output, status
+}
+
+func (f *fixture) runInSh(script []byte, words []string) (output string, status int) {
+	f.Helper()
+	cmd := exec.CommandContext(f.Context(), f.shell[0], slices.Concat(f.shell[1:], []string{"-s", "--"})...)
 	cmd.Dir, cmd.Env, cmd.Stdin = f.home, slices.Clone(f.env), bytes.NewReader(script)
 	for _, word := range words {
 		if word[0] == '-' {
@@ -151,9 +163,6 @@ func (f *fixture) run(script []byte, words ...string) (output string, status int
 	out, err := cmd.CombinedOutput()
 	if exit := new(exec.ExitError); !errors.As(err, &exit) {
 		require.NoError(f.T, err)
-	}
-	if _, err := os.Stat(filepath.Join(f.home, "pwned")); err == nil {
-		f.Fatalf("a text ran as a command:\n%s", out)
 	}
 	return string(out), cmd.ProcessState.ExitCode()
 }
@@ -279,7 +288,7 @@ func TestScriptsInstallEachFormatWithOneDownload(t *testing.T) {
 		if f.isDash() {
 			endings = formats
 		} else if f.lang == PowerShell {
-			endings = endings[:4] // it starts slowly, and leaves the others to tar
+			endings = endings[:4] // it leaves the others to tar
 		}
 		for _, ending := range endings {
 			f.Log(ending)
