@@ -103,7 +103,7 @@ func TestNoLinkIsLocalOnceTheAddressIsSet(t *testing.T) {
 
 	n.must(http.MethodPut, "/v1/address", `{"name": "get.acme.org"}`)
 	listeners := regexp.MustCompile(`[^/]127\.0\.0\.1:\d+`) // operators see where nodes listen, but never in a URL
-	local := regexp.MustCompile(`.{0,60}(localhost|127\.0\.0\.1|\[::1\]|//(10|192\.168|172\.(1[6-9]|2\d|3[01]))\.|machine until).{0,60}`)
+	local := regexp.MustCompile(`localhost|127\.0\.0\.1|\[::1\]|//(10|192\.168|172\.(1[6-9]|2\d|3[01]))\.|machine until`)
 	for name, text := range linksForOthers(t, n, b, mails) {
 		if strings.Contains(name, "/cluster") {
 			text = listeners.ReplaceAllString(text, "")
@@ -111,7 +111,9 @@ func TestNoLinkIsLocalOnceTheAddressIsSet(t *testing.T) {
 		if strings.Contains(name, "/exclusions/network") {
 			text = strings.ReplaceAll(text, "127.0.0.1/32", "") // the visitor's own network, which is no link
 		}
-		assert.Empty(t, local.FindString(text), "local link in %s", name)
+		if at := local.FindStringIndex(text); at != nil {
+			t.Errorf("%s has a local link: %.150s", name, text[max(0, at[0]-60):])
+		}
 		if name[0] != '/' && !strings.Contains(text, "get.acme.org") {
 			t.Errorf("%s doesn't have the address: %.500s", name, text)
 		}
