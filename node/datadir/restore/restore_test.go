@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -80,19 +81,38 @@ func fullBackup(t *testing.T) []byte {
 	return backupThatLacks(t, "")
 }
 
+// snapshot is the result of snapshotOfTwoDownloads.
+var snapshot struct {
+	mu       sync.Mutex // guards the rest
+	database []byte
+	contents status.Contents
+}
+
+// snapshotOfTwoDownloads returns the snapshot of a store with messages 1 and 2. All tests share it, and must not change it.
+func snapshotOfTwoDownloads(t *testing.T) (database []byte, contents status.Contents) {
+	t.Helper()
+	snapshot.mu.Lock()
+	defer snapshot.mu.Unlock()
+
+	if snapshot.database == nil {
+		path, contents, err := storeWith(t, t.TempDir(), 1, 2).Snapshot(t.Context())
+		require.NoError(t, err)
+		database, err := os.ReadFile(path)
+		require.NoError(t, err)
+		snapshot.database, snapshot.contents = database, contents
+	}
+	return snapshot.database, snapshot.contents
+}
+
 // backupThatLacks is fullBackup with a note about missing events.
 func backupThatLacks(t *testing.T, lacks string) []byte {
 	t.Helper()
-	path, contents, err := storeWith(t, t.TempDir(), 1, 2).Snapshot(t.Context())
-	require.NoError(t, err)
-	database, err := os.Open(path)
-	require.NoError(t, err)
-	defer database.Close()
+	database, contents := snapshotOfTwoDownloads(t)
 	description, err := json.Marshal(status.CopyInfo{Contents: contents, Lacks: lacks, Retention: new(backupRetention)})
 	require.NoError(t, err)
 
 	var file bytes.Buffer
-	require.NoError(t, backup.WriteFull(&file, passphrase, backup.Full{Catalog: catalogBackup(t), Description: description, Database: database}))
+	require.NoError(t, backup.WriteFull(&file, passphrase, backup.Full{Catalog: catalogBackup(t), Description: description, Database: bytes.NewReader(database)}))
 	return file.Bytes()
 }
 
