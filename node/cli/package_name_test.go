@@ -15,13 +15,15 @@ import (
 )
 
 func TestBareNameIsFoundAmongManySimilarOnes(t *testing.T) {
-	_, url := publicAPI(t)
+	store, url := publicAPI(t)
 	run := runner(t, url)
 	run(exitDone, "create", "organization", "name=acme")
 	run(exitDone, "create", "organization", "name=orbit")
 	run(exitDone, "create", "package", "orbit/npm/rocket")
 	for i := range 60 { // more than a search returns
-		run(exitDone, "create", "package", fmt.Sprintf("acme/npm/a%d-rocket", i))
+		similar := &catalog.Package{ID: catalog.NewID(), Owner: "acme", Name: fmt.Sprintf("a%d-rocket", i), Type: catalog.NPM}
+		result, _ := store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, catalog.Op{Package: similar}))
+		require.NoError(t, result.Err())
 	}
 
 	assert.Contains(t, run(exitDone, "get", "package", "rocket", "-o", "json"), `"owner": "orbit"`)
