@@ -181,6 +181,7 @@ func TestAccountKeyIsAsNewAsTheClusterKey(t *testing.T) {
 	}
 }
 
+// This test runs in real time, because orders wait for a mutex while the ACME library pauses between its attempts.
 func TestIssuerThatIsDownIsAskedOnce(t *testing.T) {
 	tc := newTestCluster(t)
 	first, second := newFakeACME(t, tc), newFakeACME(t, tc)

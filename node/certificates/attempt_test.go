@@ -355,32 +355,36 @@ func TestNeedlessRenewalOfAWrongClockIsNotReported(t *testing.T) {
 }
 
 func TestIssuedCertificateIsDownloadedAgain(t *testing.T) {
-	tc := newTestCluster(t)
-	issuer := newFakeACME(t, tc)
-	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
-	for range 2 {
+	testwait.Simulate(t, func(t *testing.T) {
+		tc := newTestCluster(t)
+		issuer := newFakeACME(t, tc)
+		tc.domain(t, "acme", "get.acme.org", catalog.Verified)
+		for range 2 {
+			tm := tc.lead(t, issuer)
+			tm.outage("/certificate")
+			tm.scanAndWait()
+			tc.now = tc.now.Add(time.Hour)
+		}
 		tm := tc.lead(t, issuer)
-		tm.outage("/certificate")
 		tm.scanAndWait()
-		tc.now = tc.now.Add(time.Hour)
-	}
-	tm := tc.lead(t, issuer)
-	tm.scanAndWait()
-	f := tm.i.store.find("get.acme.org")
-	assert.True(t, f.valid(), "want a valid certificate, got kind %q", f.kind)
-	assert.Len(t, issuer.issued, 1, "issued certificates")
+		f := tm.i.store.find("get.acme.org")
+		assert.True(t, f.valid(), "want a valid certificate, got kind %q", f.kind)
+		assert.Len(t, issuer.issued, 1, "issued certificates")
+	})
 }
 
 func TestOrderWithoutACertificateIsReplaced(t *testing.T) {
-	tc := newTestCluster(t)
-	issuer := newFakeACME(t, tc)
-	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
-	first := tc.lead(t, issuer)
-	first.outage("/finalize")
-	first.scanAndWait()
-	tc.now = tc.now.Add(time.Hour)
-	tc.lead(t, issuer).scanAndWait()
-	assert.True(t, tc.store.find("get.acme.org").valid(), "want a valid certificate; reported problem: %q", tc.store.failing("get.acme.org"))
+	testwait.Simulate(t, func(t *testing.T) {
+		tc := newTestCluster(t)
+		issuer := newFakeACME(t, tc)
+		tc.domain(t, "acme", "get.acme.org", catalog.Verified)
+		first := tc.lead(t, issuer)
+		first.outage("/finalize")
+		first.scanAndWait()
+		tc.now = tc.now.Add(time.Hour)
+		tc.lead(t, issuer).scanAndWait()
+		assert.True(t, tc.store.find("get.acme.org").valid(), "want a valid certificate; reported problem: %q", tc.store.failing("get.acme.org"))
+	})
 }
 
 func TestFailureIsReportedWithTheNextAttempt(t *testing.T) {

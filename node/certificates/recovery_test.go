@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // respond replaces the issuer's response to the requests that match.
@@ -61,82 +62,86 @@ func TestStuckOrderIsGivenUp(t *testing.T) {
 		"gone":                   {status: http.StatusGone, after: 10 * time.Minute, want: true},
 	} {
 		t.Run(what, func(t *testing.T) {
-			t.Parallel() // the ACME library waits between its own attempts
-			tc := newTestCluster(t)
-			issuer := newFakeACME(t, tc)
-			tc.domain(t, "acme", name, catalog.Verified)
-			first := tc.lead(t, issuer)
-			first.outage("/finalize")
-			first.scanAndWait()
-			tm := tc.lead(t, issuer)
-			tm.respond(func(r *http.Request) bool { return r.URL.Path == "/placed/1" }, tt.status, "application/json", `{"status":"processing"}`)
-			tc.now = tc.now.Add(tt.after)
-			tm.scanAndWait()
-			if tt.operator {
-				_, err := tm.i.store.Renew(t.Context(), name, false)
-				assert.NoError(t, err)
-			}
-			if got := tc.store.find(name).valid(); got != tt.want {
-				t.Errorf("has a certificate: %t, want %t", got, tt.want)
-			}
+			testwait.Simulate(t, func(t *testing.T) {
+				tc := newTestCluster(t)
+				issuer := newFakeACME(t, tc)
+				tc.domain(t, "acme", name, catalog.Verified)
+				first := tc.lead(t, issuer)
+				first.outage("/finalize")
+				first.scanAndWait()
+				tm := tc.lead(t, issuer)
+				tm.respond(func(r *http.Request) bool { return r.URL.Path == "/placed/1" }, tt.status, "application/json", `{"status":"processing"}`)
+				tc.now = tc.now.Add(tt.after)
+				tm.scanAndWait()
+				if tt.operator {
+					_, err := tm.i.store.Renew(t.Context(), name, false)
+					assert.NoError(t, err)
+				}
+				if got := tc.store.find(name).valid(); got != tt.want {
+					t.Errorf("has a certificate: %t, want %t", got, tt.want)
+				}
+			})
 		})
 	}
 }
 
 func TestRateLimitDoesntDelayADownload(t *testing.T) {
-	t.Parallel()
-	tc := newTestCluster(t)
-	issuer := newFakeACME(t, tc)
-	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
-	tm, down := tc.lead(t, issuer), true
-	tm.respond(func(r *http.Request) bool { return down && r.URL.Path == "/certificate/0" }, http.StatusBadGateway, "text/plain", "")
-	tm.scanAndWait()
-	issuer.refuse = func(order) (*acme.Problem, string) { return rateLimited("too many certificates"), "100000" }
-	for _, down = range []bool{true, false} {
-		tc.now = tc.now.Add(2 * time.Hour)
+	testwait.Simulate(t, func(t *testing.T) {
+		tc := newTestCluster(t)
+		issuer := newFakeACME(t, tc)
+		tc.domain(t, "acme", "get.acme.org", catalog.Verified)
+		tm, down := tc.lead(t, issuer), true
+		tm.respond(func(r *http.Request) bool { return down && r.URL.Path == "/certificate/0" }, http.StatusBadGateway, "text/plain", "")
 		tm.scanAndWait()
-	}
-	assert.True(t, tc.store.find("get.acme.org").valid(), "want a valid certificate; reported problem: %q", tc.store.failing("get.acme.org"))
+		issuer.refuse = func(order) (*acme.Problem, string) { return rateLimited("too many certificates"), "100000" }
+		for _, down = range []bool{true, false} {
+			tc.now = tc.now.Add(2 * time.Hour)
+			tm.scanAndWait()
+		}
+		assert.True(t, tc.store.find("get.acme.org").valid(), "want a valid certificate; reported problem: %q", tc.store.failing("get.acme.org"))
+	})
 }
 
 func TestUnfinishedOrderLeaksWithTheCertificate(t *testing.T) {
-	t.Parallel()
-	const name = "get.acme.org"
-	tc, issuer := withCertificate(t, name)
-	tm := tc.lead(t, issuer)
-	tm.outage("/certificate")
-	for range 2 {
-		tm.scanAndWait()
-		tc.now = tc.now.Add(13 * time.Hour)
-	}
-	if got, want := issuer.newOrders(), []order{{name, true}}; !slices.Equal(got, want) {
-		t.Fatalf("got orders %v while downloads fail, want %v", got, want)
-	}
-	info, err := tc.lead(t, issuer).i.store.Renew(t.Context(), name, true)
-	require.NoError(t, err)
-	slices.Sort(issuer.revoked)
-	assert.Equal(t, "3", info.Serial, "served serial")
-	assert.Equal(t, []string{"1", "2"}, issuer.revoked, "revoked serials")
+	testwait.Simulate(t, func(t *testing.T) {
+		const name = "get.acme.org"
+		tc, issuer := withCertificate(t, name)
+		tm := tc.lead(t, issuer)
+		tm.outage("/certificate")
+		for range 2 {
+			tm.scanAndWait()
+			tc.now = tc.now.Add(13 * time.Hour)
+		}
+		if got, want := issuer.newOrders(), []order{{name, true}}; !slices.Equal(got, want) {
+			t.Fatalf("got orders %v while downloads fail, want %v", got, want)
+		}
+		info, err := tc.lead(t, issuer).i.store.Renew(t.Context(), name, true)
+		require.NoError(t, err)
+		slices.Sort(issuer.revoked)
+		assert.Equal(t, "3", info.Serial, "served serial")
+		assert.Equal(t, []string{"1", "2"}, issuer.revoked, "revoked serials")
+	})
 }
 
 func TestIssuerThatFailsOnReplacements(t *testing.T) {
-	t.Parallel()
-	const name = "get.acme.org"
-	tc, issuer := withCertificate(t, name)
-	issuer.refuse = func(o order) (*acme.Problem, string) {
-		if o.Replaces {
-			return &acme.Problem{Type: acme.ProblemTypeServerInternal, Status: http.StatusInternalServerError}, ""
+	testwait.Simulate(t, func(t *testing.T) {
+		const name = "get.acme.org"
+		tc, issuer := withCertificate(t, name)
+		issuer.refuse = func(o order) (*acme.Problem, string) {
+			if o.Replaces {
+				return &acme.Problem{Type: acme.ProblemTypeServerInternal, Status: http.StatusInternalServerError}, ""
+			}
+			return nil, ""
 		}
-		return nil, ""
-	}
-	tm := tc.lead(t, issuer)
-	for _, want := range []int{1, 2} { // the second time, the certificate expires soon
-		tm.scanAndWait()
-		if len(issuer.issued) != want {
-			t.Fatalf("got %d certificates, want %d", len(issuer.issued), want)
+		tm := tc.lead(t, issuer)
+		for _, want := range []int{1, 2} { // the second time, the certificate expires soon
+			tm.scanAndWait()
+			if len(issuer.issued) != want {
+				t.Fatalf("got %d certificates, want %d", len(issuer.issued), want)
+			}
+			tc.now = tc.now.AddDate(0, 0, 15)
 		}
-		tc.now = tc.now.AddDate(0, 0, 15)
-	}
+	})
 }
 
 func TestDeactivatedAccountIsReplacedWithItsKey(t *testing.T) {
@@ -194,21 +199,22 @@ func TestUnneededCertificateIsRevoked(t *testing.T) {
 }
 
 func TestSuggestionSurvivesAFailedRequest(t *testing.T) {
-	t.Parallel()
-	const name = "get.acme.org"
-	tc := newTestCluster(t)
-	issuer := newFakeACME(t, tc)
-	issuer.window = func(c *x509.Certificate) (start, end time.Time) {
-		return c.NotBefore.Add(30 * time.Hour), c.NotBefore.Add(31 * time.Hour)
-	}
-	tc.domain(t, "acme", name, catalog.Verified)
-	tm := tc.lead(t, issuer)
-	tm.scanAndWait()
-	tm.askIssuer(name)
-	tm.outage("/renewal")
-	tc.now = tc.now.Add(25 * time.Hour)
-	tm.askIssuer(name)
-	if _, at, _, _ := tm.next(name); at.Sub(tc.now) > 6*time.Hour {
-		t.Errorf("due in %v, want the suggested time", at.Sub(tc.now))
-	}
+	testwait.Simulate(t, func(t *testing.T) {
+		const name = "get.acme.org"
+		tc := newTestCluster(t)
+		issuer := newFakeACME(t, tc)
+		issuer.window = func(c *x509.Certificate) (start, end time.Time) {
+			return c.NotBefore.Add(30 * time.Hour), c.NotBefore.Add(31 * time.Hour)
+		}
+		tc.domain(t, "acme", name, catalog.Verified)
+		tm := tc.lead(t, issuer)
+		tm.scanAndWait()
+		tm.askIssuer(name)
+		tm.outage("/renewal")
+		tc.now = tc.now.Add(25 * time.Hour)
+		tm.askIssuer(name)
+		if _, at, _, _ := tm.next(name); at.Sub(tc.now) > 6*time.Hour {
+			t.Errorf("due in %v, want the suggested time", at.Sub(tc.now))
+		}
+	})
 }

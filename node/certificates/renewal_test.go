@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 // Requests come from other members, one of which may be compromised.
@@ -45,24 +46,26 @@ func TestRepeatedRequestRenewsOnce(t *testing.T) {
 
 // Otherwise, the issuer's next wish to replace the certificate early would have to wait.
 func TestRequestedRenewalDoesNotCountAsEarlyAfterAFailure(t *testing.T) {
-	tc := newTestCluster(t)
-	issuer := newFakeACME(t, tc)
-	tm := tc.lead(t, issuer)
-	tc.domain(t, "acme", "get.acme.org", catalog.Verified)
-	tm.scanAndWait()
-	issuer.refuse = func(order) (*acme.Problem, string) {
-		return &acme.Problem{Type: acme.ProblemTypeServerInternal, Status: 500, Detail: "out of order"}, ""
-	}
-	request := renewRequest{Name: "get.acme.org", Version: versionOf(tc.catalog.View(), acmePrefix+"get.acme.org")}
-	if err := tm.i.renew(t.Context(), request); err == nil {
-		t.Fatal("the issuer's error is missing")
-	}
-	issuer.refuse = nil
-	tc.now = tc.now.Add(6 * time.Hour)
-	tm.scanAndWait()
-	cert, _ := tm.i.store.open(tc.catalog.View(), acmePrefix+"get.acme.org")
-	assert.Len(t, issuer.issued, 2, "issued certificates")
-	assert.Zero(t, cert.early, "renewals counted as early")
+	testwait.Simulate(t, func(t *testing.T) {
+		tc := newTestCluster(t)
+		issuer := newFakeACME(t, tc)
+		tm := tc.lead(t, issuer)
+		tc.domain(t, "acme", "get.acme.org", catalog.Verified)
+		tm.scanAndWait()
+		issuer.refuse = func(order) (*acme.Problem, string) {
+			return &acme.Problem{Type: acme.ProblemTypeServerInternal, Status: 500, Detail: "out of order"}, ""
+		}
+		request := renewRequest{Name: "get.acme.org", Version: versionOf(tc.catalog.View(), acmePrefix+"get.acme.org")}
+		if err := tm.i.renew(t.Context(), request); err == nil {
+			t.Fatal("the issuer's error is missing")
+		}
+		issuer.refuse = nil
+		tc.now = tc.now.Add(6 * time.Hour)
+		tm.scanAndWait()
+		cert, _ := tm.i.store.open(tc.catalog.View(), acmePrefix+"get.acme.org")
+		assert.Len(t, issuer.issued, 2, "issued certificates")
+		assert.Zero(t, cert.early, "renewals counted as early")
+	})
 }
 
 func TestRenewalInTheSuggestedWindow(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 )
 
 func TestRevocationSurvivesFailures(t *testing.T) {
@@ -34,27 +35,28 @@ func TestRevocationSurvivesFailures(t *testing.T) {
 	} {
 		for _, failing := range []string{"order", "revoke"} {
 			t.Run(failing+" fails and "+what, func(t *testing.T) {
-				t.Parallel() // the ACME library waits between its own attempts
-				tc := newTestCluster(t)
-				tc.domain(t, "acme", name, catalog.Verified)
-				issuer := newFakeACME(t, tc)
-				first := tc.lead(t, issuer)
-				first.scanAndWait()
-				first.outage("/" + failing)
-				if _, err := first.i.store.Renew(t.Context(), name, true); err == nil {
-					t.Fatal("the issuer's error is missing")
-				}
-				tc.now = tc.now.Add(time.Hour)
-				tm := tc.lead(t, issuer)
-				require.NoError(t, next(t, tc, tm))
-				served, _ := tc.store.Of(name)
-				assert.Contains(t, issuer.revoked, "1", "the leaked serial must be revoked")
-				assert.Equal(t, "acme", served.Kind, "kind of the served certificate")
-				assert.NotContains(t, issuer.revoked, served.Serial, "the served serial must not be revoked")
+				testwait.Simulate(t, func(t *testing.T) {
+					tc := newTestCluster(t)
+					tc.domain(t, "acme", name, catalog.Verified)
+					issuer := newFakeACME(t, tc)
+					first := tc.lead(t, issuer)
+					first.scanAndWait()
+					first.outage("/" + failing)
+					if _, err := first.i.store.Renew(t.Context(), name, true); err == nil {
+						t.Fatal("the issuer's error is missing")
+					}
+					tc.now = tc.now.Add(time.Hour)
+					tm := tc.lead(t, issuer)
+					require.NoError(t, next(t, tc, tm))
+					served, _ := tc.store.Of(name)
+					assert.Contains(t, issuer.revoked, "1", "the leaked serial must be revoked")
+					assert.Equal(t, "acme", served.Kind, "kind of the served certificate")
+					assert.NotContains(t, issuer.revoked, served.Serial, "the served serial must not be revoked")
 
-				if left := tm.revocations(); len(left) > 0 {
-					t.Errorf("%d revocations are left", len(left))
-				}
+					if left := tm.revocations(); len(left) > 0 {
+						t.Errorf("%d revocations are left", len(left))
+					}
+				})
 			})
 		}
 	}
