@@ -31,11 +31,14 @@ func (c *slowCalendar) readStack(ctx context.Context, _ report.Query, args repor
 	}
 }
 
+// withoutStore makes all reports fail, also those of the checks for problems. A synctest bubble must not open the shared store.
+var withoutStore = reading(report.NewClient(func(context.Context, report.Request) (any, error) { return nil, report.ErrMemory }))
+
 func TestLatePanelWaitsForTheReportOfItsPage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		opts := fake.Sample()
 		opts.Logger = quiet
-		failing(report.ErrMemory)(opts) // the shared store is outside the bubble
+		withoutStore(opts)
 		calendar := &slowCalendar{}
 		opts.Figures.Reports = opts.Figures.Reports.Override(report.StackKind, calendar.readStack)
 		operator, member := opts.SignIn(fake.Operator), opts.SignIn(fake.Member)
@@ -53,5 +56,26 @@ func TestLatePanelWaitsForTheReportOfItsPage(t *testing.T) {
 		see(member, late).want("2 downloads on 1 day")
 		see(operator, late).want("1 download on 1 day")
 		see(operator, late).want("3 downloads on 1 day")
+	})
+}
+
+func TestTelemetryFormComesWithoutASlowReport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		opts := fake.Sample()
+		opts.Logger = quiet
+		with(withoutStore, slow)(opts)
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, prefilledTelemetry, nil)
+		r.AddCookie(&http.Cookie{Name: "tallygate", Value: opts.SignIn(fake.Member)})
+
+		w := httptest.NewRecorder()
+		ui.New(opts.Options).ServeHTTP(w, r)
+		answer := w.Result()
+		answer.Request = r
+
+		equal(t, "status", answer.StatusCode, http.StatusOK)
+		checkHeaders(t, answer)
+		d := parsed(t, answer)
+		checkInert(t, d)
+		checkFrame(t, d)
 	})
 }

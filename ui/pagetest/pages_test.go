@@ -55,7 +55,7 @@ var visits = []struct {
 	{path: "/packages/acme/event/telemetry?per=source", user: fake.Member, status: sampleOnly},
 	{path: "/packages/acme/event/telemetry?variable:status=failed&country=DE&share=variable:status", user: fake.Member, status: sampleOnly},
 	{path: "/packages/acme/event/telemetry?tab=settings", user: fake.Member, status: sampleOnly},
-	{path: "/telemetry?in=p-telemetry&installation_id=" + url.QueryEscape(nasty[0]), user: fake.Member, status: sampleOnly},
+	{path: prefilledTelemetry, user: fake.Member, status: sampleOnly},
 	{path: "/telemetry?in=p-server", user: fake.Member, status: always(http.StatusNotFound)},
 	{path: "/values/variable:nodes?in=p-agent&per=installation", user: fake.Member, status: sampleOnly},
 	{path: "/values/" + url.PathEscape("variable:"+nasty[1]) + "?share=all&country=DE", user: fake.Member},
@@ -207,6 +207,8 @@ var visits = []struct {
 	{path: "/top/nothing", user: fake.Operator, status: always(http.StatusNotFound)},
 }
 
+var prefilledTelemetry = "/telemetry?in=p-telemetry&installation_id=" + url.QueryEscape(nasty[0])
+
 // shapes are kinds of data that all pages must support.
 var shapes = []struct {
 	name    string
@@ -260,8 +262,9 @@ func TestPages(t *testing.T) {
 				users[user] = site.visitor().as(user).client
 			}
 			for _, v := range visits {
-				// Slow panels take 30 s. TestSlowPanelsTimeOut has them.
-				if noReports[v.path] && !shape.catalog || shape.name == "slow" && strings.HasPrefix(v.path, "/panel/") {
+				// These wait 30 s for a slow report. TestSlowPanelsTimeOut and TestTelemetryFormComesWithoutASlowReport have them.
+				waitsLong := strings.HasPrefix(v.path, "/panel/") || v.path == prefilledTelemetry
+				if noReports[v.path] && !shape.catalog || shape.name == "slow" && waitsLong {
 					continue
 				}
 				t.Run(strings.TrimPrefix(clip(v.path), "/")+" as "+v.user, func(t *testing.T) {
