@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -37,12 +38,42 @@ func startNewServer(t *testing.T) *newServer {
 	harness.Long(t, "restarts and restores nodes")
 
 	dir := t.TempDir()
-	s := &newServer{
-		passphrase:    writeTemp(t, "passphrase", "the server room is on fire"),
+	harness.Command(t, "tar", "-x", "-C", dir, "-f", writeTemp(t, "old.tar", filesOfOldServer(t)))
+
+	s := serverWithFilesIn(dir)
+	s.serve(t, 2)
+	return s
+}
+
+func serverWithFilesIn(dir string) *newServer {
+	return &newServer{
+		passphrase:    filepath.Join(dir, "passphrase"),
 		backup:        filepath.Join(dir, "full.backup"),
 		catalogBackup: filepath.Join(dir, "catalog.backup"),
-		old:           t.TempDir(),
-		histories:     writeHistories(t),
+		old:           filepath.Join(dir, "archive"),
+		histories:     []string{filepath.Join(dir, "access.log"), filepath.Join(dir, "events.ndjson"), filepath.Join(dir, "events.csv")},
+	}
+}
+
+var oldServer struct {
+	mu    sync.Mutex // guards files
+	files string
+}
+
+// filesOfOldServer returns a tar file with all that is left of the old server. That server runs only for the first caller.
+func filesOfOldServer(t *testing.T) string {
+	oldServer.mu.Lock()
+	defer oldServer.mu.Unlock()
+	if oldServer.files != "" {
+		return oldServer.files
+	}
+
+	dir := t.TempDir()
+	s := serverWithFilesIn(dir)
+	require.NoError(t, os.WriteFile(s.passphrase, []byte("the server room is on fire"), 0o600))
+	require.NoError(t, os.Mkdir(s.old, 0o700))
+	for i, history := range historiesInEachFormat() {
+		require.NoError(t, os.WriteFile(s.histories[i], []byte(history), 0o600))
 	}
 
 	s.serve(t, 4, "--archive-url", s.old, "--archive-passphrase-file", s.passphrase)
@@ -51,12 +82,12 @@ func startNewServer(t *testing.T) *newServer {
 	s.updateArchive()
 	s.Stop()
 
-	s.serve(t, 2)
-	return s
+	oldServer.files = harness.Command(t, "tar", "-c", "-C", dir, "-f", "-", ".")
+	return oldServer.files
 }
 
-// writeHistories returns a file of each format, with three downloads each.
-func writeHistories(t *testing.T) []string {
+// historiesInEachFormat returns an access log, JSON lines and a CSV table, with three downloads each.
+func historiesInEachFormat() []string {
 	var log, lines, table strings.Builder
 	table.WriteString("id,time,version,user_agent\n")
 	for i := range 3 {
@@ -65,7 +96,7 @@ func writeHistories(t *testing.T) []string {
 		fmt.Fprintf(&lines, `{"$time": %q, "$version": "1.1", "$user_agent": "curl/8.5.0"}`+"\n", at.Format(time.RFC3339))
 		fmt.Fprintf(&table, "row%d,%s,1.2,curl/8.5.0\n", i, at.Format(time.RFC3339))
 	}
-	return []string{writeTemp(t, "access.log", log.String()), writeTemp(t, "events.ndjson", lines.String()), writeTemp(t, "events.csv", table.String())}
+	return []string{log.String(), lines.String(), table.String()}
 }
 
 // serve starts a node with an empty data directory, and gives it the catalog, the histories and some downloads.
