@@ -15,6 +15,7 @@ import (
 // Rotating the cluster key also changes the key of the ACME account, as an attacker with the first
 // has the second. The account remains.
 func TestKeyRotationChangesTheAccountKey(t *testing.T) {
+	t.Parallel()
 	harness.Long(t, "waits for a key rotation")
 	const domain = "get.acme.org"
 	c := startCluster(t, defaultValidity, true, false)

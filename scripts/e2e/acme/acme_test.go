@@ -17,6 +17,7 @@ import (
 const defaultValidity = 90 * 24 * 60 * 60
 
 func TestNodesShareChallengesAndCertificates(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, defaultValidity, true, false)
 	c.issuer.dns.pointTo(c.hosts[1])
 	start := time.Now()
@@ -40,6 +41,7 @@ func TestNodesShareChallengesAndCertificates(t *testing.T) {
 }
 
 func TestOwnerHostGetsACertificateOverTLS(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, defaultValidity, false, true)
 	c.issuer.dns.pointTo(c.hosts[1])
 	c.nodes[0].Apply("organizations: [{name: acme}]")
@@ -59,6 +61,7 @@ func TestOwnerHostGetsACertificateOverTLS(t *testing.T) {
 }
 
 func TestCertificateIsIssuedAfterTheLeaderIsKilled(t *testing.T) {
+	t.Parallel()
 	harness.Long(t, "waits for an election")
 	c := startCluster(t, defaultValidity, true, false)
 	leader := c.leader()
@@ -103,6 +106,7 @@ func TestCertificateIsIssuedAfterTheLeaderIsKilled(t *testing.T) {
 	t.Logf("%d certificates were issued", c.issuer.issued())
 }
 
+// This test runs alone, because it has only seconds for the renewal.
 func TestShortLivedCertificatesAreRenewedUnderLoad(t *testing.T) {
 	harness.Long(t, "waits for certificates to age")
 	const validity = 36

@@ -14,6 +14,7 @@ import (
 // TestWildcardCertificateIsValidatedOverDNS uses an issuer that can't connect to the gateways. It
 // validates over DNS with the nodes' own name servers.
 func TestWildcardCertificateIsValidatedOverDNS(t *testing.T) {
+	t.Parallel()
 	names := port(t, harness.FreeAddress(t))
 	c := newCluster(t, defaultValidity, false, false)
 	last := "127.0.0.3:" + names

@@ -66,6 +66,7 @@ func (u *user) awaitState(domain, state string) (s domainStatus) {
 }
 
 func TestDomainIsServedAfterSettingTwoRecords(t *testing.T) {
+	t.Parallel()
 	const domain = "get.example.net"
 	c := newCluster(t, defaultValidity, true, false)
 	c.unreachableIssuer = "https://localhost:9/dir" // so nodes must use the next issuer

@@ -35,6 +35,7 @@ func (i *issuer) requestReplacement(cert *x509.Certificate) {
 }
 
 func TestCertificatesAreRenewedOnRequest(t *testing.T) {
+	t.Parallel()
 	const domain = "get.acme.org"
 	c := newCluster(t, defaultValidity, true, false)
 	proxy := c.issuer.addProxy()
@@ -88,6 +89,7 @@ func renewalID(t *testing.T, cert *x509.Certificate) string {
 }
 
 func TestRateLimitAppliesToOneNameOnly(t *testing.T) {
+	t.Parallel()
 	harness.Long(t, "waits for a pause to end")
 	c := newCluster(t, defaultValidity, true, false)
 	proxy := c.issuer.addProxy()

@@ -59,6 +59,7 @@ func (c *testCluster) tryWithCurl(node int, domain string, old *harness.Authorit
 func (i *issuer) orders() int { return strings.Count(i.process.Log.String(), "Added order") }
 
 func TestDomainInUseMovesWithoutAGap(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "curl")
 	const plain, uploaded, abandoned = "get.example.net", "dl.example.net", "old.example.net"
 
