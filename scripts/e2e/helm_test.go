@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,14 +15,24 @@ import (
 	"github.com/tallygate/tallygate/scripts/e2e/harness"
 )
 
-func TestHelmPullsChartsThroughTheGateway(t *testing.T) {
-	harness.Needs(t, "helm")
-	helm, err := harness.LookPath("helm")
+// newHelm returns a function that runs helm with a cache and settings of its own.
+func newHelm(t *testing.T) func(args ...string) {
+	t.Helper()
+	program, err := harness.LookPath("helm")
 	require.NoError(t, err)
-	dir := t.TempDir()
-	for _, name := range []string{"HELM_CACHE_HOME", "HELM_CONFIG_HOME", "HELM_DATA_HOME"} {
-		t.Setenv(name, filepath.Join(dir, name))
+
+	home := t.TempDir()
+	command := []string{"HELM_CACHE_HOME=" + home + "/cache", "HELM_CONFIG_HOME=" + home + "/config", "HELM_DATA_HOME=" + home + "/data", program}
+	return func(args ...string) {
+		t.Helper()
+		harness.Command(t, "env", slices.Concat(command, args)...)
 	}
+}
+
+func TestHelmPullsChartsThroughTheGateway(t *testing.T) {
+	t.Parallel()
+	harness.Needs(t, "helm")
+	helm, dir := newHelm(t), t.TempDir()
 	// Like chart-releaser: the index on one host, the charts on another.
 	pages, releases := filepath.Join(dir, "pages"), filepath.Join(dir, "releases")
 	source := filepath.Join(dir, "rocket")
@@ -35,8 +46,8 @@ func TestHelmPullsChartsThroughTheGateway(t *testing.T) {
 		return server.URL
 	}
 	origin, store := serve(pages), serve(releases)
-	harness.Command(t, helm, "package", source, "--destination", releases)
-	harness.Command(t, helm, "repo", "index", releases, "--url", store)
+	helm("package", source, "--destination", releases)
+	helm("repo", "index", releases, "--url", store)
 	require.NoError(t, os.Rename(filepath.Join(releases, "index.yaml"), filepath.Join(pages, "index.yaml")))
 
 	n := harness.StartNode(t)
@@ -46,8 +57,8 @@ packages:
   - {owner: acme, name: charts, type: file, domains: [localhost], incoming_path: /charts/*, kind: catch-all, outgoing_url: "` + origin + `/*"}
 `)
 	_, port, _ := strings.Cut(n.Gateway, ":")
-	harness.Command(t, helm, "repo", "add", "acme", "http://localhost:"+port+"/charts")
-	harness.Command(t, helm, "pull", "acme/rocket", "--destination", dir)
+	helm("repo", "add", "acme", "http://localhost:"+port+"/charts")
+	helm("pull", "acme/rocket", "--destination", dir)
 	want, err := os.ReadFile(filepath.Join(releases, "rocket-1.2.0.tgz"))
 	require.NoError(t, err)
 	got, err := os.ReadFile(filepath.Join(dir, "rocket-1.2.0.tgz"))

@@ -19,6 +19,7 @@ import (
 // With the exported configuration, another web server serves the same downloads once all nodes are
 // off.
 func TestDownloadsContinueWithoutTallygate(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "curl", "nginx") // without any web server, the test would pass and prove nothing
 	origin := http.NewServeMux()
 	files := httptest.NewServer(origin)
@@ -102,20 +103,15 @@ collections:
 
 // pullWithHelm creates a chart repository in the directory charts and pulls a chart from it.
 func pullWithHelm(t *testing.T, charts, host string) {
-	helm, err := harness.LookPath("helm")
-	require.NoError(t, err)
-	dir := t.TempDir()
-	for _, name := range []string{"HELM_CACHE_HOME", "HELM_CONFIG_HOME", "HELM_DATA_HOME"} {
-		t.Setenv(name, filepath.Join(dir, name))
-	}
+	helm, dir := newHelm(t), t.TempDir()
 	source := filepath.Join(dir, "rocket")
 	require.NoError(t, os.Mkdir(source, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(source, "Chart.yaml"), []byte("apiVersion: v2\nname: rocket\nversion: 1.2.0\n"), 0o600))
-	harness.Command(t, helm, "package", source, "--destination", charts)
-	harness.Command(t, helm, "repo", "index", charts)
-	harness.Command(t, helm, "repo", "add", "acme", "http://"+host+"/charts")
-	harness.Command(t, helm, "pull", "acme/rocket", "--destination", dir)
-	_, err = os.Stat(filepath.Join(dir, "rocket-1.2.0.tgz"))
+	helm("package", source, "--destination", charts)
+	helm("repo", "index", charts)
+	helm("repo", "add", "acme", "http://"+host+"/charts")
+	helm("pull", "acme/rocket", "--destination", dir)
+	_, err := os.Stat(filepath.Join(dir, "rocket-1.2.0.tgz"))
 	assert.NoError(t, err)
 }
 

@@ -20,6 +20,7 @@ import (
 
 // The same clients download through the gateway, and through web servers with the exported configuration.
 func TestLogsOfWebServersCountLikeTheGateway(t *testing.T) {
+	t.Parallel()
 	harness.Needs(t, "nginx", "curl", "aria2c", "skopeo", "python3", "pip3")
 
 	content := make([]byte, 8<<20)
@@ -88,6 +89,7 @@ packages:
 }
 
 func TestFollowedLogSurvivesRotationsAndRestarts(t *testing.T) {
+	t.Parallel()
 	n := harness.StartNode(t, "--log-level", "debug")
 	n.Apply(`
 organizations: [{name: acme}]

@@ -17,6 +17,7 @@ import (
 
 // A node whose own store has never deleted a day still refuses a month that another node's archive has sealed.
 func TestNoNodeImportsIntoASealedMonth(t *testing.T) {
+	t.Parallel()
 	harness.Long(t, "restarts a node until it has sealed a month")
 	now := time.Now().UTC()
 	month := time.Date(now.Year()-1, now.Month(), 1, 12, 0, 0, 0, time.UTC)
