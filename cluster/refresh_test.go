@@ -26,7 +26,7 @@ func TestCatchUpWaitsForAnElection(t *testing.T) {
 		leader := awaitLeader(t, nodes)
 		edge := joinWithoutVote(t, leader, "edge")
 		leader.write("acme")
-		leader.stop()
+		require.NoError(t, leader.raft.leave(false)) // stops without a transfer of leadership
 
 		for _, n := range append(others(nodes, leader), edge) {
 			require.NoError(t, n.CatchUp(t.Context()))

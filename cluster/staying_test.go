@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -20,7 +21,9 @@ func TestNodeThatLeftWithoutKnowingItJoinsAgain(t *testing.T) {
 		other.leaving.Store(true)
 		_, err := leader.removeNode(testContext(t), departure{Node: opts.NodeID, State: catalog.NodeLeft})
 		require.NoError(t, err)
-		other.leaving.Store(false)
+
+		// Leave gives up just before the first check, so the node can't have joined again by itself.
+		time.AfterFunc(departTimeout+reportTimeout-time.Millisecond, func() { other.leaving.Store(false) })
 		other.AwaitStaying(testContext(t))
 		if !leader.isMember(opts.NodeID) {
 			t.Error("the node takes events again, although it is not a member, so no other node reads them")

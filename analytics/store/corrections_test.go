@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -19,6 +18,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/corrections"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -469,7 +469,7 @@ func TestErasureRewritesFilesWithExpiredDays(t *testing.T) {
 }
 
 func TestScrubWaitsForReadersWithoutBlockingOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testwait.Simulate(t, func(t *testing.T) {
 		s, c, later := open(t, Options{}), newCatalog(t), time.Now().Add(2*scrubDelay)
 		c.must(catalog.Op{Erasure: &catalog.Erasure{ID: "e", PackageID: "a", Variable: "email"}})
 		c.tell(s)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/cluster/lib/testwait"
 	"github.com/tallygate/tallygate/ui"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
@@ -60,7 +61,7 @@ func TestLatePanelWaitsForTheReportOfItsPage(t *testing.T) {
 }
 
 func TestTelemetryFormComesWithoutASlowReport(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testwait.Simulate(t, func(t *testing.T) {
 		opts := fake.Sample()
 		opts.Logger = quiet
 		with(withoutStore, slow)(opts)
