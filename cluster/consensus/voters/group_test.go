@@ -154,6 +154,7 @@ func (c *cluster) close(n *clusterNode) error {
 	return group.Close()
 }
 
+// leader returns a copy of the leading node, or nil. The node itself may be demoted at any time.
 func (c *cluster) leader() *clusterNode {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -162,7 +163,7 @@ func (c *cluster) leader() *clusterNode {
 			continue
 		}
 		if id, _ := n.Leader(); id == n.ID { // Status().State changes before the node accepts writes
-			return n
+			return new(*n)
 		}
 	}
 	return nil
@@ -318,7 +319,7 @@ func TestLeaderTransfersLeadershipBeforeItsDemotion(t *testing.T) {
 			c.join(id, "r1")
 		}
 		c.eventually("three voters", func() bool { return len(c.voters()) == 3 && len(c.marked()) == 3 })
-		leader := c.leader()
+		leader := c.nodes[c.leader().ID]
 		c.mu.Lock()
 		leader.Never = true
 		c.mu.Unlock()
@@ -339,11 +340,11 @@ func TestDrainingLeaderTransfersLeadership(t *testing.T) {
 			c.join(id, "r1")
 		}
 		c.awaitVoters("a", "b", "c")
-		leader := c.leader()
+		leader := c.nodes[c.leader().ID]
 		c.mu.Lock()
 		leader.Draining = true
 		c.mu.Unlock()
-		c.eventually("another leader", func() bool { l := c.leader(); return l != nil && l != leader })
+		c.eventually("another leader", func() bool { l := c.leader(); return l != nil && l.ID != leader.ID })
 		c.awaitVoters("a", "b", "c")
 	})
 }
