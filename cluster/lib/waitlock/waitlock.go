@@ -26,7 +26,7 @@ func (m *Mutex) semaphore() *semaphore.Weighted {
 	return m.weights
 }
 
-// Lock waits until nobody else holds m, and locks it.
+// Lock waits until m is free, and locks it.
 func (m *Mutex) Lock() { _ = m.semaphore().Acquire(context.Background(), all) } // fails only if the context ends
 
 // TryLock locks m if that needs no wait, and reports whether it did.

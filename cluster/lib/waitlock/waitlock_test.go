@@ -25,7 +25,7 @@ func TestWritersTakeTurnsAndReadersShareOne(t *testing.T) {
 		start := time.Now()
 		hold(m.RLock, m.RUnlock)
 		hold(m.RLock, m.RUnlock)
-		assert.False(t, m.TryLock(), "TryLock beside readers")
+		assert.False(t, m.TryLock(), "TryLock while readers hold the lock")
 		hold(m.Lock, m.Unlock)
 		hold(m.Lock, m.Unlock)
 		holders.Wait()

@@ -27,11 +27,11 @@ type Loopback struct {
 	lastPort uint16
 }
 
-// FreeAddress returns an address that nobody has used, and that a listener on port 0 won't get.
+// FreeAddress returns an unused address, which a listener on port 0 won't get.
 func (l *Loopback) FreeAddress() string { return l.nextAddress().String() }
 
 func (l *Loopback) nextAddress() netip.AddrPort {
-	const first = 10_000 // tests use lower ports for addresses at which nobody listens
+	const first = 10_000 // tests use lower ports for addresses without a listener
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
