@@ -36,11 +36,11 @@ func TestNodeDoesNotStartBesideMembersThatAreTooOld(t *testing.T) {
 		opts := joinOptions(t, seed, "n2", "eu")
 
 		seed.pretendToRead(catalog.OldestFormat)
-		require.NoError(t, CheckMembers(testContext(t), opts), "beside the previous release")
+		require.NoError(t, CheckMembers(testContext(t), opts), "start while a member runs the previous release")
 
 		seed.pretendToRead(catalog.OldestFormat - 1)
 		var refusal *member.Refusal
-		require.ErrorAs(t, CheckMembers(testContext(t), opts), &refusal, "beside an older release")
+		require.ErrorAs(t, CheckMembers(testContext(t), opts), &refusal, "start while a member runs an older release")
 		assert.Contains(t, refusal.Reason, "n1 (v0.5.0). Stop all nodes")
 
 		written, err := os.ReadDir(opts.Dir)
@@ -65,7 +65,7 @@ func TestOldMemberThatReturnsStopsNoUpgradedNode(t *testing.T) {
 		testwait.Until(t, "the stored format of n1", func() bool { return upgraded.peers.get(old.ID()).Format == catalog.Format })
 		upgraded.stop()
 		old.pretendToRead(1)
-		assert.NoError(t, CheckMembers(testContext(t), upgraded.opts), "a node that has run beside upgraded ones")
+		assert.NoError(t, CheckMembers(testContext(t), upgraded.opts), "restart of a node that has already seen upgraded members")
 	})
 }
 

@@ -22,7 +22,7 @@ func TestNodeThatLeftWithoutKnowingItJoinsAgain(t *testing.T) {
 		_, err := leader.removeNode(testContext(t), departure{Node: opts.NodeID, State: catalog.NodeLeft})
 		require.NoError(t, err)
 
-		// Leave gives up just before the first check, so the node can't have joined again by itself.
+		// Clear the flag just before AwaitStaying's first check. Otherwise, the node would rejoin during the pause and hide a fault.
 		time.AfterFunc(departTimeout+reportTimeout-time.Millisecond, func() { other.leaving.Store(false) })
 		other.AwaitStaying(testContext(t))
 		if !leader.isMember(opts.NodeID) {

@@ -32,7 +32,8 @@ func (c *slowCalendar) readStack(ctx context.Context, _ report.Query, args repor
 	}
 }
 
-// withoutStore makes all reports fail, also those of the checks for problems. A synctest bubble must not open the shared store.
+// withoutStore makes every report fail, including those that the problem checks use. Tests in a synctest bubble need it,
+// because they must not open the shared store.
 var withoutStore = reading(report.NewClient(func(context.Context, report.Request) (any, error) { return nil, report.ErrMemory }))
 
 func TestLatePanelWaitsForTheReportOfItsPage(t *testing.T) {
