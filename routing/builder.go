@@ -119,8 +119,8 @@ func splitNeeded(e *event.Event, list []event.Variable, p *catalog.Package, over
 	return needed, unneeded
 }
 
-// addStated adds the variables of an object to set. The sender chose them on purpose, so names such as "token" are kept.
-// Credentials are removed from URLs, except in variables that the package declares.
+// addStated adds the variables of an object to set. Credentials are removed from URLs, except in variables that the package
+// declares. Variables that are secrets themselves are left to [privacy.Apply].
 func addStated(set *variables.Set, stated []event.Variable, p *catalog.Package) {
 	for _, v := range stated {
 		if !isDeclared(p, v.Name) {

@@ -122,8 +122,8 @@ func isRestOfWord(rule *table.Rule, v table.Var) bool {
 	})
 }
 
-// addQuery adds the query parameters that the route doesn't name. A parameter that is named like a credential is added only if
-// the owner has declared it or mapped it to a column. p may be nil.
+// addQuery adds the query parameters that the route doesn't name. A secret is added only if the owner has declared it or mapped
+// it to a column. p may be nil.
 func addQuery(set *variables.Set, parameters []event.Variable, p *catalog.Package, overrides map[string]string) {
 	for _, v := range parameters {
 		if isDeclared(p, v.Name) || overrides[v.Name] != "" {

@@ -230,12 +230,11 @@ func (r *rows) belongs(pkg, px string) (artifact, *imports.Log) {
 
 // withoutCredentials removes secrets from a row's variables, as the gateway does for live requests.
 func (a artifact) withoutCredentials(list []event.Variable) (kept []event.Variable) {
-	isEvent := a.pkg != nil && a.pkg.Type == catalog.Event // senders choose an event's variables deliberately, so keep all names
 	for _, v := range list {
 		switch {
 		case a.asksFor(v.Name):
 			kept = append(kept, v)
-		case isEvent || !variables.IsCredential(v.Name):
+		case !variables.IsSecret(v.Name, v.Value):
 			kept = append(kept, event.Variable{Name: v.Name, Value: variables.WithoutCredentials(v.Value)})
 		}
 	}

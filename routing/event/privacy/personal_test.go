@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -31,18 +32,19 @@ func TestMailAddressesAreKnownByTheirForm(t *testing.T) {
 	assert.Zero(t, testing.AllocsPerRun(1, func() { hasMailAddress("/%40wind/kite@1.2.3.tgz") }), "allocations")
 }
 
-func TestPasswordsAreKnownByTheirNames(t *testing.T) {
-	for _, name := range []string{"pwd", "PW", "pass", "db.password", "user[passwd]", "adminPassword", "DB_PASS", "password2", "password_confirmation", "users.0.pwd"} {
-		assert.True(t, isPassword(name, "s3cret"), name)
+func TestOnlyVariablesThatTheOwnerAsksForKeepSecrets(t *testing.T) {
+	p := &catalog.Package{
+		Telemetry: &catalog.Telemetry{Variables: []string{"license_key"}},
+		Routes:    []catalog.Route{{IncomingPath: "/api_key/{+npm_token}"}, {IncomingPath: `^/(?P<jwt>.+)`}},
 	}
-	for name, value := range map[string]string{
-		"password.old": "s3cret", "passwords.0": "s3cret", "userPass": "1234", "args.1": "--db-password=s3cret", "config": `{"password": "s3cret"}`,
-	} {
-		assert.True(t, hasPassword(event.Variable{Name: name, Value: value}), name)
+	var e event.Event
+	for _, name := range []string{"api_key", "jwt", "license_key", "npm_token", "token", "tokenizer"} {
+		e.Variables = append(e.Variables, event.Variable{Name: name, Value: "Hq7vLm2X"})
 	}
-	for name, value := range map[string]string{"bypass": "cache", "password_policy": "strict", "has_password": "true", "tests.pass": "412", "require_password": "no", "passed": "all"} {
-		assert.False(t, isPassword(name, value), name)
-	}
+
+	Apply(&e, nil, Client{Package: p})
+
+	assert.Equal(t, "jwt license_key npm_token tokenizer", slicesx.Join(e.Variables, " ", func(v event.Variable) string { return v.Name }))
 }
 
 func TestOnlyDeclaredVariablesKeepAddressesAndPasswords(t *testing.T) {

@@ -32,7 +32,7 @@ type Client struct {
 	Vetted bool
 }
 
-// Apply removes private parameters of URLs, IP and e-mail addresses, passwords, the installation's ID, undeclared variables and the IDs
+// Apply removes private parameters of URLs, IP and e-mail addresses, secrets, the installation's ID, undeclared variables and the IDs
 // of clicks and visitors. t is nil unless the event is telemetry.
 func Apply(e *event.Event, t *catalog.Telemetry, c Client) {
 	CleanURLs(e)
@@ -50,7 +50,7 @@ func Apply(e *event.Event, t *catalog.Telemetry, c Client) {
 		hideInstallation(e, t.InstallationID, c.Installation)
 	}
 
-	hidePersonal(e, c.Package)
+	hidePersonal(e, func(name string) bool { return t.Lists(name) || isDeclared(c.Package, name) })
 	dropVariablesWithAddresses(e, t, c)
 	hideAddress(e, c.Addr)
 	for _, addr := range c.Others {
@@ -126,15 +126,13 @@ func DropParametersWith(e *event.Event, value string) {
 	}
 }
 
-// Comparable returns a copy of e without what only older releases stored: credentials and parameters up to 0.5.0, and e-mail
-// addresses and passwords up to 0.9.0. To compare an imported line with a stored row, apply it to both. The parameter "line" is the imported event. Variables that occur in that event are
-// kept, even if they are named like credentials.
+// Comparable returns a copy of e without what only older releases stored: credentials and parameters up to 0.5.0, e-mail addresses
+// and passwords up to 0.9.0, and other secrets up to 0.10.0. To compare an imported line with a stored row, apply it to both. The
+// parameter "line" is the imported event. Its secrets are kept, because its package declares them.
 func Comparable(e, line *event.Event) *event.Event {
 	var set variables.Set
 	for _, v := range e.Variables {
-		isPage := v.Name == variables.Page // the page column is compared instead; it may have fewer URL parameters
-		isKept := slices.ContainsFunc(line.Variables, func(kept event.Variable) bool { return kept.Name == v.Name })
-		if !isPage && (isKept || !variables.IsCredential(v.Name)) {
+		if v.Name != variables.Page { // the page column is compared instead; it may have fewer URL parameters
 			set.Add(v.Name, variables.WithoutCredentials(v.Value))
 		}
 	}
@@ -142,7 +140,7 @@ func Comparable(e, line *event.Event) *event.Event {
 	c := *e
 	CleanURLs(&c)
 	c.Variables = set.List()
-	hidePersonal(&c, nil)
+	hidePersonal(&c, func(name string) bool { return variables.IsSecret(name, line.Variable(name)) })
 	return &c
 }
 

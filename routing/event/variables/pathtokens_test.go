@@ -2,8 +2,12 @@ package variables
 
 import (
 	"cmp"
+	"encoding/base64"
+	"encoding/hex"
+	"math/rand/v2"
 	"testing"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/assert"
 )
 
@@ -15,6 +19,10 @@ func TestPagesLoseTheSecretsInTheirPaths(t *testing.T) {
 		"https://app.example/invitations/0f3c9a52-7b1e-4d60-a8c4-2e5b7d9f1a36?p=2": "https://app.example/invitations/{token}?p=2",
 
 		"https://app.example/docs/password-rules/top-10-tips-for-2027": "",
+		"https://app.example/docs/presets/deploy-to-aws-ec2":           "",
+		"https://app.example/docs/presets/Zx81kQ0pLm4Tt7YvB2":          "",
+		"https://app.example/docs/login/oauth2-with-auth0-on-k8s.html": "",
+		"https://app.example/docs/login/Using_OAuth2_and_2FA":          "",
 		"https://app.example/api/tokens/CreateAccessToken":             "",
 		"https://login.example/posts/Zx81kQ0pLm4Tt7YvB2":               "",
 		"https://git.example/acme/rocket/commit/5f0e1d2c3b4a59687766":  "",
@@ -27,4 +35,23 @@ func TestPagesLoseTheSecretsInTheirPaths(t *testing.T) {
 	}
 
 	assert.Equal(t, "https://app.example/#/verify/{token}", SentPage("https://app.example/#/verify/Zx81kQ0pLm4Tt7YvB2"), "route of an application")
+}
+
+func TestRandomTextsAreNotTakenForWords(t *testing.T) {
+	random := rand.NewChaCha8([32]byte{1})
+	for name, encode := range map[string]func([]byte) string{
+		"base64url": base64.RawURLEncoding.EncodeToString,
+		"hex":       hex.EncodeToString,
+		"UUID":      func(b []byte) string { return uuid.UUID(b).String() },
+	} {
+		var missed []string // a few in 10,000 happen to be words, such as AQVfknrfusAxkqkQyJbpYw
+		for range 5000 {
+			var secret [16]byte
+			random.Read(secret[:])
+			if text := encode(secret[:]); !looksRandom(text) {
+				missed = append(missed, text)
+			}
+		}
+		assert.LessOrEqual(t, len(missed), 5, "%s: %q", name, missed)
+	}
 }

@@ -4,8 +4,6 @@ import (
 	"regexp"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/tallygate/tallygate/cluster/lib/items"
 )
 
 // A referrer can be the URL of any page on the web, and its query may contain anything: a token, an e-mail address, a search. So
@@ -90,45 +88,12 @@ func SentPage(address string) string {
 
 func isPrivate(name, value string) bool { return isClickID(name) || isURLCredential(name, value) }
 
-// credentials are the names of parameters that are secret wherever they occur, in lower case and without separators. Names such
-// as "key" and "code" are left out, because programs also report harmless values under them.
-var credentials = setOf("token accesstoken refreshtoken idtoken authtoken apitoken oauthtoken privatetoken jobtoken sessiontoken tokenauth " +
-	"resettoken resetpasswordtoken resetkey unlocktoken confirmationtoken invitationtoken csrftoken authenticitytoken " +
-	"githubtoken providertoken providerrefreshtoken xapikey " +
-	"apikey accesskey secretkey licensekey secret clientsecret password passwd passphrase authorization jwt phpsessid jsessionid " +
-	"sig signature awsaccesskeyid xamzcredential xamzsignature xamzsecuritytoken xgoogcredential xgoogsignature")
+// sessionID matches the names that are secret only within a URL, where they log a visitor in. As a variable, a session ID only
+// identifies a run of a program.
+var sessionID = regexp.MustCompile(`(?i)(?:^|[\[;])session[-_]?id[\[\]\d]*$`)
 
-// sessionIDs are secret only within a URL, where they log a visitor in. As a variable, a session ID only identifies a
-// run of a program.
-var sessionIDs = setOf("sessionid")
-
-// IsCredential reports whether a parameter's name shows that its value is a secret. That includes the items of a list of secrets.
-func IsCredential(name string) bool { return isListed(items.List(name), credentials) }
-
-func isURLCredential(name, _ string) bool { return IsCredential(name) || isListed(name, sessionIDs) }
-
-// isListed reports whether a parameter's name is in the given set. It ignores case, hyphens and underscores.
-func isListed(name string, list map[string]bool) bool {
-	if strings.HasSuffix(name, "]") { // a list, as in token[] and token[0]
-		name = strings.TrimRight(name, "[]0123456789")
-	}
-	name = name[strings.LastIndexAny(name, "[;")+1:] // as in user[token], and after &amp;
-
-	var room [24]byte
-	if len(name) > len(room) {
-		return false
-	}
-
-	plain := room[:0]
-	for _, c := range []byte(name) {
-		if 'A' <= c && c <= 'Z' {
-			c += 'a' - 'A'
-		}
-		if c != '-' && c != '_' {
-			plain = append(plain, c)
-		}
-	}
-	return list[string(plain)]
+func isURLCredential(name, value string) bool {
+	return IsSecret(name, value) || sessionID.MatchString(name)
 }
 
 // WithoutCredentials removes credentials from a value that may be a URL, and leaves the rest as it was written.

@@ -98,7 +98,7 @@ func (s *Set) AddAll(list []event.Variable) {
 // AddParameter adds a query parameter that the route doesn't capture, unless it is a credential. A client may send a credential
 // for the origin, and recording it would reveal it to all of the owner's members.
 func (s *Set) AddParameter(name, value string) {
-	if !IsCredential(name) {
+	if !IsSecret(name, value) {
 		s.Add(name, WithoutCredentials(value))
 	}
 }

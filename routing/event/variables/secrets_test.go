@@ -1,0 +1,60 @@
+package variables
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestSecretsAreKnownByTheirNames(t *testing.T) {
+	const removedBy0100 = "token accesstoken refreshtoken idtoken authtoken apitoken oauthtoken privatetoken jobtoken sessiontoken tokenauth " +
+		"resettoken resetpasswordtoken resetkey unlocktoken confirmationtoken invitationtoken csrftoken authenticitytoken " +
+		"githubtoken providertoken providerrefreshtoken xapikey " +
+		"apikey accesskey secretkey licensekey secret clientsecret password passwd passphrase authorization jwt phpsessid jsessionid " +
+		"sig signature awsaccesskeyid xamzcredential xamzsignature xamzsecuritytoken xgoogcredential xgoogsignature"
+
+	names := strings.Fields("api_key npm_token X-Api-Key APIKey OPENAI_API_KEY config.apiKey token_auth AWSAccessKeyId X-Amz-Signature " +
+		"pwd PW pass db.pass DB_PASS userPass adminPassword password2 password_confirmation passwordhash users.0.pwd password.old " +
+		"token.value passwords.0 secret_key_base headers.authorization " + strings.Repeat("a_", 200) + "token")
+	for name := range strings.FieldsSeq(removedBy0100) {
+		names = append(names, name, strings.ToUpper(name), name+".1", name+"[]", "user["+name+"]", "amp;"+name)
+	}
+
+	for _, name := range names {
+		assert.True(t, IsSecret(name, "Hq7vLm2X"), name)
+		assert.True(t, IsSecret(name, "52981734"), "%s with a number", name)
+		assert.False(t, IsSecret(name, "true"), "%s as a flag", name)
+	}
+	for _, name := range []string{"credentials.key", "access_tokens.0", "api_keys", "secrets.github", "tests.pass"} {
+		assert.True(t, IsSecret(name, "Hq7vLm2X"), name)
+	}
+}
+
+func TestHarmlessVariablesAreNoSecrets(t *testing.T) {
+	for _, variable := range strings.Fields("key=blue code=de primary_key=id cache.key=a1 tokens_used=120000 tokenizer=bpe tokenization=on " +
+		"input_tokens=52981 tokens=52981 tokens.input=52981 tokens.model=large token_type=bearer token.type=bearer token.count=52981 " +
+		"time_to_first_token=1523 cost_per_token=0.00002 tests.pass=412 tests.pass=52981 testsPass=52981 pass=17 passed=all bypass=cache " +
+		"password_policy=strict password.policy=strict has_password=true require_password=no api_key_enabled=yes auth_type=api-key " +
+		"crash_signature=SIGSEGV crash.signature=SIGSEGV signature_algorithm=rsa secretary=kim author_name=kim session_id=a1 =a 7=a") {
+		name, value, _ := strings.Cut(variable, "=")
+		assert.False(t, IsSecret(name, value), variable)
+	}
+	assert.Zero(t, testing.AllocsPerRun(1, func() { HasSecret("time_to_first_token", "1523") }), "allocations")
+}
+
+func TestSecretsAreFoundInCommandLinesAndJSON(t *testing.T) {
+	for text, want := range map[string]bool{
+		"--db-password=s3cret":                 true,
+		"publish --verbose --api-key 'Hq7vLm'": true,
+		"--token -q7vLm2X":                     true,
+		`{"user": "kim", "npm_token": "Hq7v"}`: true,
+		`{'password': 'two words'}`:            true,
+
+		"--bypass cache --max-tokens 4096":     false,
+		"--no-token --verbose":                 false,
+		`{"key": "blue", "password": "false"}`: false,
+	} {
+		assert.Equal(t, want, HasSecret("args", text), text)
+	}
+}
