@@ -106,9 +106,9 @@ func (p *pull) wasRepointed(pkg *catalog.Package, w *catalog.Withdrawal, tag str
 }
 
 // comparedWith returns the withdrawals whose digests must be compared with a tag's digest, the highest first. It leaves a withdrawal
-// out if the tag names a different version or release line. If 1.4.2 is withdrawn, the tags 1.4.1 and 1.3 are served even if they
-// point to the same image. But 1.4.2.7 is compared, because with the same image it is a build of 1.4.2. So is 1.4.2
-// if only 1.4.2-alpine is withdrawn.
+// out if the tag has the numbers of another version or release line. If 1.4.2 is withdrawn, the tags 1.4.1 and 1.3 are served even if
+// they point to the same image, because owners point a bad tag to a good release. But for 1.4.2-rc.2, 1.4.2r1 and 1.4.2.7, only the
+// digest tells whether they are the same release.
 func comparedWith(pkg *catalog.Package, tag string) (list []*catalog.Withdrawal) {
 	var line string
 	if versioning.BeginsWithVersion(tag) {
@@ -119,7 +119,8 @@ func comparedWith(pkg *catalog.Package, tag string) (list []*catalog.Withdrawal)
 	for i, w := range pkg.Withdrawn {
 		release := cmp.Or(versioning.OfTag(w.Version), w.Version)
 		isSameRelease := catalog.SameVersion(line, release) || catalog.SameVersion(base, release)
-		otherLine := strings.Contains(line, ".") && !versioning.InLine(line, release) && !isSameRelease
+		isSibling := versioning.SameNumbers(line, release) && !catalog.SameVersion(line, w.Previous)
+		otherLine := strings.Contains(line, ".") && !versioning.InLine(line, release) && !isSameRelease && !isSibling
 		if w.UndoneAt.IsZero() && !otherLine {
 			list = append(list, &pkg.Withdrawn[i])
 		}

@@ -229,3 +229,34 @@ func TestClientWithoutAccessHidesNoPreviousVersion(t *testing.T) {
 		s.expect("GET manifests/latest", "200 good")
 	})
 }
+
+func TestTheDigestDecidesAboutTagsWithTheSameNumbers(t *testing.T) {
+	for _, hasDigests := range []bool{true, false} {
+		scripted(t, catalog.Image{}, func(s *script) {
+			s.withdrawAtRegistry()
+			if !hasDigests {
+				s.pkg.Withdrawn[0].Digests = nil
+			}
+			same := []string{"1.4.2-rc.2", "v1.4.2-rc.2-alpine", "1.4.2rc2", "1.4.2r1", "1.4.2.Final", "1.4.2-M1", "V1.4.2p1"}
+			s.push("bad", same...)
+			s.push("candidate", "1.4.2-rc.1", "1.4.2r0")
+
+			for _, tag := range same {
+				s.expect("GET manifests/"+tag, "403")
+			}
+			s.expect("GET manifests/1.4.2-rc.1", "200 candidate")
+			s.expect("GET manifests/1.4.2r0", "200 candidate")
+			s.expect("GET manifests/latest", "200 good")
+		})
+	}
+}
+
+func TestThePreviousBuildIsServedAlthoughTheWithdrawnTagPointedToIt(t *testing.T) {
+	scripted(t, catalog.Image{}, func(s *script) {
+		s.pkg.Withdrawn = []catalog.Withdrawal{{Version: "1.1.1b", Previous: "1.1.1a", Digests: map[string]string{"1.1.1b": sum("good")}}}
+		s.push("good", "1.1.1a", "1.1.1b")
+
+		s.expect("GET manifests/1.1.1b", "403")
+		s.expect("GET manifests/1.1.1a", "200 good")
+	})
+}

@@ -44,3 +44,12 @@ func NumbersSQL(column string) string {
 func InLine(line, version string) bool {
 	return strings.HasPrefix(catalog.BareVersion(version), catalog.BareVersion(line)+".")
 }
+
+// SameNumbers reports whether two versions or tags begin with the same numbers, whatever follows them: 1.4.2, v1.4.2-rc.2 and 1.4.2r1
+// do, and so do 1.4rc1 and 1.4.0.
+func SameNumbers(a, b string) bool {
+	significant := func(version string) string { return trailingZeros.ReplaceAllString(Numbers(version), "") }
+	return Numbers(a) != "" && significant(a) == significant(b)
+}
+
+var trailingZeros = regexp.MustCompile(`(?:\.0+)+$`)

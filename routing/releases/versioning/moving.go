@@ -107,7 +107,10 @@ func withoutBuildNumbers(variant string) string { return buildWord.ReplaceAllStr
 func FollowedTags(tag string, w *catalog.Withdrawal) (followed []string) {
 	for _, prefix := range prefixesOf(w) {
 		for _, variant := range variantsOf(tag) {
-			followed = append(followed, prefix+InTag(w.Version)+variant)
+			other := prefix + InTag(w.Version) + variant
+			if _, _, isOfVersion := CutTag(other, w.Version); isOfVersion || variant == "" { // -rc.1 is no variant
+				followed = append(followed, other)
+			}
 		}
 	}
 

@@ -174,6 +174,8 @@ func TestPlansOfImages(t *testing.T) {
 		{"a numbered build goes back to the one before", []string{"6.1-929", "6.2-900", "6.2-929 6.2 latest"}, "6.2-929", "6.2 6.2-929", "6.2-900"},
 		{"a variant may be a prefix", []string{"tiny-6.1.0", "6.1.1", "tiny-6.2.0 tiny"}, "tiny-6.2.0", "tiny-6.2.0", "tiny-6.1.0"},
 		{"each tag has the number of its build", []string{"6.1.0_7-jdk", "6.1.0_7-jre", "6.2.0_9-jdk latest"}, "6.2.0", "6.2.0_9-jdk", "6.1.0_7-jdk"},
+		{"a promoted candidate stops", []string{"6.1.0", "6.2.0-rc.1", "6.2.0-rc.2 6.2.0 6.2.0r1 latest"}, "6.2.0", "6.2.0 6.2.0-rc.2 6.2.0r1", "6.1.0"},
+		{"a candidate takes its release along", []string{"6.1.0", "6.2.0-rc.2 6.2.0"}, "6.2.0-rc.2", "6.2.0 6.2.0-rc.2", "6.1.0"},
 		{"pre-releases stay", []string{"6.1.0", "6.2.0-b2", "6.2.0"}, "6.2.0", "6.2.0", "6.1.0"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

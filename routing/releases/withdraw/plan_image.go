@@ -61,7 +61,8 @@ func (s *Finder) addTags(ctx context.Context, p *catalog.Package, plan *Plan, fo
 	}
 }
 
-// otherTagsOfRelease returns the remaining tags of the release, if the plan's version is only a variant or a build of it.
+// otherTagsOfRelease returns the remaining tags that may have the plan's image: those of its release if the version is only a variant
+// or a build, and the highest of those with the same numbers, such as pre-releases.
 func (p *Plan) otherTagsOfRelease(found versions) (tags []string) {
 	release := versioning.OfTag(p.Version)
 	for _, r := range []*Release{found[release], found.baseOf(release)} {
@@ -69,8 +70,22 @@ func (p *Plan) otherTagsOfRelease(found versions) (tags []string) {
 			tags = append(tags, r.Tags...)
 		}
 	}
+
+	var siblings []string
+	for version, r := range found {
+		isLine := versioning.InLine(version, release) // a moving tag
+		if version != release && !isLine && versioning.SameNumbers(version, release) {
+			siblings = append(siblings, r.Tags...)
+		}
+	}
+	slices.SortFunc(siblings, func(a, b string) int { return cmp.Or(compareTags(b, a), cmp.Compare(a, b)) })
+
+	tags = append(tags, siblings[:min(len(siblings), maxSiblings)]...)
 	return slices.DeleteFunc(tags, func(tag string) bool { return slices.Contains(p.Tags, tag) })
 }
+
+// maxSiblings limits the lookups for a preview, because a project may push a pre-release each night. The gateway compares any tag.
+const maxSiblings = 50
 
 // addSameImages adds those of the given tags that have a withdrawn image. They stop for as long as they have it.
 func (p *Plan) addSameImages(digests map[string]string) {
