@@ -41,6 +41,9 @@ func (n *clusterLayer) archiveFaults() faultList {
 	case state.Error != "":
 		faults = append(faults, problems.Fault{Kind: problems.ArchiveFails, Detail: state.Error, Remedy: repair, At: state.FailingSince, OfSafeguard: fromCatalog})
 	}
+	if state.KeptVersions != "" {
+		faults = append(faults, problems.Fault{Kind: problems.BucketVersions, Detail: state.KeptVersions, OfSafeguard: fromCatalog})
+	}
 	if state.TableError != "" {
 		faults = append(faults, problems.Fault{Kind: problems.TableFails, Detail: state.TableError, Remedy: repair, OfSafeguard: fromCatalog})
 	}

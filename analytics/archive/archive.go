@@ -296,6 +296,7 @@ func (a *Archive) runRound(ctx context.Context) (*round, error) {
 		next.Updated, next.Error, next.IsPublic = time.Now(), r.loss(), false
 		next.TableError, next.Unmerged = r.tableProblem(), r.unmergedMonths()
 		next.NewerCatalog = r.newerCatalog()
+		a.noteVersions(ctx, &next)
 		a.noteLeftover(next)
 		if next.Retention = nil; r.keepsLonger() {
 			next.Retention = new(r.retention())

@@ -16,7 +16,7 @@ import (
 const amazonHost = "s3.amazonaws.com"
 
 // bucketParams are the parameters of a bucket's URL.
-var bucketParams = []string{"region", "lookup", privateNetworkParam}
+var bucketParams = []string{"region", "lookup", privateNetworkParam, versionsExpireParam}
 
 // location is what a URL says about a bucket.
 type location struct {
@@ -25,6 +25,7 @@ type location struct {
 	lookup               minio.BucketLookupType
 	isS3                 bool // the URL begins with s3://
 	isInPrivateNetwork   bool // see privateNetworkParam
+	versionsExpire       bool // see versionsExpireParam
 }
 
 // parseLocation returns the location of a bucket's URL.
@@ -47,6 +48,7 @@ func parseLocation(address string, getenv func(string) string) (location, error)
 		return location{}, err
 	}
 	l.isInPrivateNetwork = u.Query().Get(privateNetworkParam) == "true"
+	l.versionsExpire = u.Query().Get(versionsExpireParam) == "true"
 	l.endpoint.Host = strings.ToLower(l.endpoint.Host) // the client recognizes providers and regions by the host
 	if u.Query().Get("lookup") == "host" || s3utils.IsAliyunOSSEndpoint(l.endpoint) {
 		l.lookup = minio.BucketLookupDNS

@@ -24,7 +24,7 @@ var ErrPublic = errors.New("the bucket is public: a request without keys has rea
 	"If only a private network can reach it, add the parameter " + privateNetworkParam + "=true to its URL")
 
 const (
-	// privacyLifetime is how long files may be written after a bucket was found to be private.
+	// privacyLifetime is how long files may be written after a bucket has refused a request without keys.
 	privacyLifetime = time.Minute
 	// keylessTimeout limits the attempt to read a test file without keys.
 	keylessTimeout = 10 * time.Second
@@ -36,10 +36,10 @@ type privacy struct {
 
 	mu       sync.Mutex // held during a check; guards the fields below
 	file     string     // the test file, which keeps its name so that failed deletions don't add up
-	verified time.Time  // when the bucket was last found to be private
+	verified time.Time  // when the bucket last refused a request without keys
 }
 
-// checkPrivate returns [ErrPublic] if the destination is a bucket that anybody can read. An earlier check counts for maxAge.
+// checkPrivate returns [ErrPublic] if the destination is a bucket that anybody can read at its address. An earlier check counts for maxAge.
 // Every write to a bucket is checked anyway. Call checkPrivate to find out before a file is prepared.
 func checkPrivate(ctx context.Context, to Destination, maxAge time.Duration) error {
 	switch to := to.(type) {

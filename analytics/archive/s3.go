@@ -47,6 +47,9 @@ type s3 struct {
 	preferAnonymous atomic.Bool
 
 	privacy privacy
+
+	versionsExpire bool        // the URL has versionsExpireParam
+	namesVersions  atomic.Bool // the service has named a version for the last upload
 }
 
 // openBucket returns the bucket of a URL; see [Open]. Requests put the bucket's name in the host name if the URL contains
@@ -98,7 +101,7 @@ func (l location) open(creds *credentials.Credentials, transport http.RoundTripp
 		return nil, err
 	}
 
-	b := &s3{client: client, name: l.name, region: l.region, signed: creds != nil, transport: transport}
+	b := &s3{client: client, name: l.name, region: l.region, signed: creds != nil, transport: transport, versionsExpire: l.versionsExpire}
 	b.privacy.isTrusted = l.isInPrivateNetwork
 	if l.prefix != "" {
 		b.prefix = l.prefix + "/"
@@ -283,7 +286,10 @@ func (b *s3) upload(ctx context.Context, name string, from io.ReaderAt, size int
 		if size > partSize && !s3utils.IsGoogleEndpoint(*client.EndpointURL()) {
 			return b.putParts(ctx, minio.Core{Client: client}, key, from, size, o)
 		}
-		_, err := client.PutObject(ctx, b.name, key, io.NewSectionReader(from, 0, size), size, o)
+		uploaded, err := client.PutObject(ctx, b.name, key, io.NewSectionReader(from, 0, size), size, o)
+		if err == nil {
+			b.namesVersions.Store(uploaded.VersionID != "" && uploaded.VersionID != "null")
+		}
 		return err
 	})
 }

@@ -106,6 +106,8 @@ type Archive struct {
 	FailingSince time.Time `json:"failing_since,omitzero"` // start of the current series of failed attempts
 	IsPublic     bool      `json:"is_public,omitempty"`    // the attempt failed because anybody can read the bucket
 
+	KeptVersions string `json:"kept_versions,omitempty"` // why the bucket may keep the salts that the node has deleted
+
 	Retention *time.Duration `json:"retention,omitempty"` // set if it is longer than the node's; zero: forever
 
 	TableError string   `json:"table_error,omitempty"`     // why the archive's table wasn't updated in the last complete round

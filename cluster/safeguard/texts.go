@@ -24,8 +24,12 @@ const ChooseAnotherWriter = "choose another node and an empty prefix for the arc
 // LeftBehind is what operators must know when they move or remove the archive.
 const LeftBehind = "Nothing is deleted at the old place, and erasures and expiry no longer reach it."
 
+// OtherAddresses is what the test of a bucket can't know.
+const OtherAddresses = "The test can't see whether the bucket is published at another address, as with r2.dev or a custom domain at Cloudflare R2, " +
+	"Garage's website endpoint, or a CDN. Check that at your service."
+
 var texts = map[Kind]struct{ flag, passed, afterRemoval string }{
-	KindArchive:   {"--archive-url", "A test file was written to the bucket, read back and deleted.", LeftBehind},
+	KindArchive:   {"--archive-url", "A test file was written to the bucket, read back and deleted. " + OtherAddresses, LeftBehind},
 	KindMail:      {"--smtp-url", "The server accepted a test message. Check that it arrives.", "Only nodes with --smtp-url still send e-mail."},
 	KindHeartbeat: {"", "The monitor accepted a request. Check that it shows there.", "Pause the monitor, or it will raise an alarm."},
 }

@@ -105,7 +105,7 @@ func (c *safeguardsArchiveCommand) Run(ctx context.Context, env *environment) er
 		return err
 	}
 
-	fmt.Fprintf(env.stdout, "Tested and saved. Node %s writes the archive. Its events aren't encrypted.\n", saved.Node)
+	fmt.Fprintf(env.stdout, "Tested and saved. Node %s writes the archive. Its events aren't encrypted.\n%s\n", saved.Node, safeguard.OtherAddresses)
 	if before.Set && before.Target != saved.Target {
 		fmt.Fprintln(env.stdout, safeguard.LeftBehind)
 	}

@@ -42,6 +42,7 @@ const (
 	ClockDoubted         = "clock-doubted"
 	ArchiveFails         = "archive-fails"
 	BucketPublic         = "bucket-public"
+	BucketVersions       = "bucket-keeps-versions"
 	SafeguardsPaused     = "safeguards-paused"
 	TableFails           = "table-fails"
 	ArchiveUnmerged      = "archive-unmerged"
@@ -129,6 +130,12 @@ var faultTexts = map[string]faultText{
 		check: Backups, critical: true, title: "A bucket of NODES is public",
 		effect: "Downloads continue. Nothing more is written to the bucket, but anybody can read the events that are there.",
 		remedy: "Make the bucket private, or choose another one. If only a private network can reach it, add the parameter private-network=true to its URL.",
+	},
+	BucketVersions: {
+		check: Backups, title: "The archive of NODES may keep destroyed salts",
+		effect: "Downloads and the archive continue. But with an old version of a salt and the passphrase, somebody can test whether an address made a download.",
+		remedy: "Add the lifecycle rule from “Buckets with versions” in the manual. On Backblaze B2, choose “Keep only the last version of the file”. " +
+			"If the bucket has such a rule already, confirm that by adding the parameter versions-expire=true to its URL.",
 	},
 	MonthFilesDamaged: {
 		check: Statistics, title: "Files of old events are missing on NODES", effect: "Downloads continue, but statistics may be missing these events.",
