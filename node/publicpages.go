@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/analytics/enrich/geo"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/history"
 	"github.com/tallygate/tallygate/node/status/probe"
 	"github.com/tallygate/tallygate/node/status/uptime"
 	"github.com/tallygate/tallygate/ui"
@@ -22,8 +23,9 @@ import (
 
 // newBadges returns the handler of download badges.
 func (n *clusterLayer) newBadges() (*serve.Badges, error) {
+	names := new(history.FormerNames)
 	return serve.New(serve.Options{
-		Catalog:    func() serve.Catalog { return n.cluster.View() },
+		Catalog:    func() serve.Catalog { return badgeCatalog{n.cluster.View(), names} },
 		Reports:    n.analytics.Reports(),
 		Counters:   n.releases.publicCounts.Of,
 		Partial:    func() bool { return n.analytics.ReportsLack().Any() },
@@ -31,6 +33,16 @@ func (n *clusterLayer) newBadges() (*serve.Badges, error) {
 		Logger:     n.logger,
 		Registerer: n.registry,
 	})
+}
+
+// badgeCatalog implements [serve.Catalog].
+type badgeCatalog struct {
+	*catalog.View
+	names *history.FormerNames
+}
+
+func (c badgeCatalog) PackageByFormerName(owner string, typ catalog.PackageType, name string) *catalog.Package {
+	return c.names.Package(c.View, owner, typ, name)
 }
 
 // newBase returns the handler for the base domain: badges of packages and what they collect, the status page, and health checks.

@@ -48,6 +48,14 @@ func (c fakeCatalog) PackageByName(owner string, typ catalog.PackageType, name s
 	return nil
 }
 
+// PackageByFormerName pretends that each package had its name after the prefix "old-".
+func (c fakeCatalog) PackageByFormerName(owner string, typ catalog.PackageType, name string) *catalog.Package {
+	if current, ok := strings.CutPrefix(name, "old-"); ok {
+		return c.PackageByName(owner, typ, current)
+	}
+	return nil
+}
+
 // fakeReports returns fixed counts or err. If block is set, queries wait until it is closed.
 type fakeReports struct {
 	mu        sync.Mutex

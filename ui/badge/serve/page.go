@@ -36,13 +36,15 @@ type image struct {
 // byID returns the requested package, or nil.
 func byID(c Catalog, r *http.Request) *catalog.Package { return c.Package(r.PathValue("id")) }
 
-// byName passes over private images, because a name can be guessed.
+// byName passes over private images, because a name can be guessed. The READMEs of released versions keep a package's former name.
 func byName(c Catalog, r *http.Request) *catalog.Package {
 	owner, name := r.PathValue("owner"), r.PathValue("name")
-	for _, typ := range packageTypes(r.URL.Query()) {
-		p := c.PackageByName(owner, typ, name)
-		if p != nil && (p.Image == nil || !p.Image.MayNeedCredentials()) {
-			return p
+	for _, find := range []func(string, catalog.PackageType, string) *catalog.Package{c.PackageByName, c.PackageByFormerName} {
+		for _, typ := range packageTypes(r.URL.Query()) {
+			p := find(owner, typ, name)
+			if p != nil && (p.Image == nil || !p.Image.MayNeedCredentials()) {
+				return p
+			}
 		}
 	}
 	return nil
