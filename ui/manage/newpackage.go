@@ -30,12 +30,13 @@ type packageEditPage struct {
 	Before string // saved name of the package
 
 	// Only for new packages.
-	Asked  string // owner in the URL; empty: guess it from the pasted text
-	Pasted string
-	Unread string // why the pasted text could not be used
-	Types  []page.Link
-	Rare   page.Link   // the type that few people need, unless it is among Types because it was chosen
-	Forms  []page.Link // other paths for the pasted file
+	Asked    string // owner in the URL; empty: guess it from the pasted text
+	Pasted   string
+	Unread   string // why the pasted text could not be used
+	MayRetry bool   // the same text may work later
+	Types    []page.Link
+	Rare     page.Link   // the type that few people need, unless it is among Types because it was chosen
+	Forms    []page.Link // other paths for the pasted file
 
 	Form        packageForm
 	Owners      []string
@@ -138,8 +139,13 @@ func (s *handler) newPackage(w http.ResponseWriter, r *http.Request, user *catal
 			data.Unread = err.Error()
 		} else {
 			found, project = s.readProject(r.Context(), found)
-			data.take(found, 0)
 		}
+	}
+	switch {
+	case found != nil:
+		data.take(found, 0)
+	case project.Notice != "":
+		data.Unread, data.MayRetry, project = project.Notice, true, projectForm{}
 	}
 
 	typ := catalog.PackageType(v.Get("type"))

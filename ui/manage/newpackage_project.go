@@ -34,10 +34,13 @@ func (f projectForm) FilesField() string {
 	return string(text)
 }
 
+const noReleasesYet = "No public releases were found. Check the URL. If it is right, the route serves your releases once you publish one."
+
 // releasesWait is how long the form waits for a host's list of releases.
 const releasesWait = 10 * time.Second
 
-// readProject improves a proposal with the releases of its project, if it has one.
+// readProject improves a proposal with the releases of its project, if it has one. If these can't be read, and the route would be a
+// guess, it returns no proposal, and the reason in Notice.
 func (s *handler) readProject(ctx context.Context, found *paste.Found) (*paste.Found, projectForm) {
 	project := found.Project
 	if project == nil {
@@ -47,17 +50,13 @@ func (s *handler) readProject(ctx context.Context, found *paste.Found) (*paste.F
 	ctx, cancel := context.WithTimeout(ctx, releasesWait)
 	defer cancel()
 	listed, err := s.opts.Releases(ctx, project.Project, project.CanJudge)
+	if err != nil {
+		return s.withoutReleases(found, err)
+	}
 
 	var f projectForm
-	switch {
-	case err != nil && !project.IsCertain:
-		f.Notice = "No releases were found at this URL, so it is treated as one file. If it is a repository, check that it is public, or paste the URL of a released file."
-		return found, f
-	case errors.Is(err, webapi.ErrMissing), err == nil && len(listed) == 0:
-		f.Notice = "No public releases were found. Check the URL. If it is right, the route serves your releases once you publish one."
-	case err != nil:
-		s.Logger.Warn("cannot read the releases of a pasted project", "project", project.Project, "err", err)
-		f.Notice = "The host isn’t listing the releases right now. You can create the package, and turn on its installer, apt and rpm later."
+	if len(listed) == 0 {
+		f.Notice = noReleasesYet
 	}
 
 	f.Newest, f.Offered = project.Offers(listed)
@@ -65,8 +64,35 @@ func (s *handler) readProject(ctx context.Context, found *paste.Found) (*paste.F
 	f.Program = project.Command(listed)
 
 	proposal := project.Propose(listed)
-	proposal.Package.Listed = err == nil // the host shows the repository to anyone
+	proposal.Package.Listed = true // the host shows the repository to anyone
 	f.Files = f.latestFiles(*proposal.Package, listed)
+	return proposal, f
+}
+
+// withoutReleases is [handler.readProject] after the error with which the releases couldn't be read.
+func (s *handler) withoutReleases(found *paste.Found, err error) (*paste.Found, projectForm) {
+	if !found.Project.IsCertain {
+		return found, projectForm{Notice: "No releases could be read at this URL, so it is treated as one file. " +
+			"If it is a repository, check that it is public and reachable, and try again, or paste the URL of a released file."}
+	}
+
+	proposal := found.Project.WithoutReleases()
+	isMissing := errors.Is(err, webapi.ErrMissing)
+	if !isMissing {
+		s.Logger.Warn("cannot read the releases of a pasted project", "project", found.Project.Project, "err", err)
+	}
+
+	var f projectForm
+	switch {
+	case proposal == nil && isMissing:
+		f.Notice = "No public releases were found, so the route is unknown. Check the URL and try again, or paste the URL of a released file."
+	case proposal == nil:
+		f.Notice = "The host isn’t listing the releases right now, so the route is unknown. Try again, or paste the URL of a released file."
+	case isMissing:
+		f.Notice = noReleasesYet
+	default:
+		f.Notice = "The host isn’t listing the releases right now. You can create the package, and turn on its installer, apt and rpm later."
+	}
 	return proposal, f
 }
 

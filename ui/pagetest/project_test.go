@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/ui/pagetest/fake"
 )
@@ -80,4 +81,23 @@ func TestTheFormForEventsAsksForTheInstallationID(t *testing.T) {
 	s := open(t, nil).as(fake.Member)
 	s.sendIn(s.see("/packages/new?type=event").want("Installation ID"), "#edit", http.StatusSeeOther, "name", "usage", "installation_id", "instance")
 	equal(t, "ID", s.view().PackageByName("acme", catalog.Event, "usage").TelemetrySettings().InstallationID, "instance")
+}
+
+func TestARepositoryThatCannotBeReadGetsNoGuessedRoute(t *testing.T) {
+	for _, failure := range []error{webapi.ErrMissing, context.DeadlineExceeded} {
+		s := open(t, func(o *fake.World) {
+			o.Manage.Releases = func(context.Context, releases.Project, func([]releases.Release) bool) ([]releases.Release, error) {
+				return nil, failure
+			}
+		}).as(fake.Member)
+		const paste = "/packages/new?paste=https://github.com/acme/rocket"
+
+		form := s.see(paste).want("the route is unknown", "Try again").lacks("Create package")
+		equal(t, "text to try again", form.attr("#paste", "value"), "https://github.com/acme/rocket")
+
+		equal(t, "for a release", s.see(paste+"/releases/tag/rocket-v1.2.0").attr("#route-url-0", "value"),
+			"https://github.com/acme/rocket/releases/download/rocket-v{version}/{file}")
+		equal(t, "for a link to the latest release", s.see(paste+"/releases/latest/download/rocket.tgz").attr("#route-url-0", "value"),
+			"https://github.com/acme/rocket/releases/latest/download/rocket.tgz")
+	}
 }

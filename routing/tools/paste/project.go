@@ -116,6 +116,22 @@ func (p *Project) Propose(listed []releases.Release) *Found {
 	}
 }
 
+// WithoutReleases returns what can be proposed if the releases can't be read, or nil. The route depends on how the project's tags begin,
+// so the URL must name one. For a link to a file of the latest release, only that link is proposed.
+func (p *Project) WithoutReleases() *Found {
+	found := p.Propose(nil)
+	switch {
+	case p.tag != "":
+		return found
+	case len(p.fileForms) == 0:
+		return nil
+	}
+
+	form := p.fileForms[0]
+	found.Package.Routes, found.Sample, found.Forms = []catalog.Route{form.Route}, form.Sample, []Form{form}
+	return found
+}
+
 // sampleFile returns the pasted file, or else a typical file from the newest release. name may be empty.
 func (p *Project) sampleFile(listed []releases.Release) (tag, name string) {
 	if p.file != "" {
