@@ -37,6 +37,8 @@ const (
 const (
 	listMembersFormat = 13 // 0.10.0: a list can't be dropped or erased while an exclusion filters by a member of its items
 	tokenUsersFormat  = 13 // 0.10.0: a disabled user gets no token, and only an operator gets the scope cluster
+
+	deletedTokensFormat = 14 // [Deletion.Events]
 )
 
 // failFrom is [checker.fail] for a rule that Apply follows once the catalog has a format. Previews always follow it.

@@ -7,18 +7,15 @@ type PackageFlag struct {
 	Key   string
 	Types []PackageType // the types of packages that allow the flag
 	Of    func(*Package) *bool
-
-	// Stays means that the flag keeps its value if a catalog file omits the key, because people also set the flag on an admin page.
-	Stays bool
 }
 
 // PackageFlags is the table by which flags are checked, read from files, exported and compared. A new flag also
 // needs a line in [features].
 var PackageFlags = []PackageFlag{
-	{Key: "apt", Types: []PackageType{File}, Of: func(p *Package) *bool { return &p.Apt }, Stays: true},
-	{Key: "rpm", Types: []PackageType{File}, Of: func(p *Package) *bool { return &p.RPM }, Stays: true},
-	{Key: "latest_of_host", Types: []PackageType{File}, Of: func(p *Package) *bool { return &p.LatestOfHost }, Stays: true},
-	{Key: "listed", Types: []PackageType{File}, Of: func(p *Package) *bool { return &p.Listed }, Stays: true},
+	{Key: "apt", Types: []PackageType{File}, Of: func(p *Package) *bool { return &p.Apt }},
+	{Key: "rpm", Types: []PackageType{File}, Of: func(p *Package) *bool { return &p.RPM }},
+	{Key: "latest_of_host", Types: []PackageType{File}, Of: func(p *Package) *bool { return &p.LatestOfHost }},
+	{Key: "listed", Types: []PackageType{File}, Of: func(p *Package) *bool { return &p.Listed }},
 	{Key: "first_match", Types: []PackageType{File, Event}, Of: func(p *Package) *bool { return &p.FirstMatch }},
 }
 

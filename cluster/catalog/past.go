@@ -23,8 +23,15 @@ type Deletion struct {
 	Paths   []string    `json:"paths,omitempty"` // the incoming paths that contain variables; see [Erasure.Paths]
 	Kept    *Kept       `json:"kept,omitempty"`  // nil once it was returned to a package
 
+	// Events is who could post to a deleted event package, so that a restore knows which tokens were revoked. The audit log has the
+	// package's other keys, but no hashes. Since format 14.
+	Events *EventAccess `json:"events,omitempty"`
+
 	Meta // of the deletion
 }
+
+// Deletion returns the record of a deleted package or pixel, or nil.
+func (v *View) Deletion(id string) *Deletion { return get[Deletion](v, byID, id) }
 
 func (d *Deletion) kind() Kind             { return KindDeletion }
 func (d *Deletion) id() string             { return d.ID }

@@ -166,6 +166,9 @@ func (tx *transaction) recordDeletion(was owned) {
 	d := newDeletion(was, tx.before.OwnerID(*was.owner()), tx.newMeta())
 	if p, ok := was.(*Package); ok && tx.recordsKept() {
 		d.Kept = keptOf(p)
+		if tx.Cluster().Format >= deletedTokensFormat {
+			d.Events = p.Events
+		}
 	}
 	tx.set(d)
 }

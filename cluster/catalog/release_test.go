@@ -54,7 +54,7 @@ func TestNewFieldsAndValuesNeedANewFormat(t *testing.T) {
 	require.Equal(t, fmt.Sprint("Format = ", OldestFormat), lines[0], "OldestFormat must be the format of the previous release")
 
 	for _, item := range present[1:] {
-		if slices.Contains(lines, item) {
+		if slices.Contains(lines, item) || slices.Contains(writtenFromFormat, item) {
 			continue
 		}
 		if len(uses[item]) == 0 {
@@ -94,6 +94,9 @@ func storeRelease(t *testing.T, commit string) {
 	require.NoError(t, os.Mkdir("testdata/releases", 0o750))
 	require.NoError(t, os.WriteFile(filepath.Join("testdata/releases", commit+".txt"), []byte(list), 0o600))
 }
+
+// writtenFromFormat has the fields that no command has, and that Apply writes only if the catalog has [Format]. It is emptied at each release.
+var writtenFromFormat = []string{"Deletion.events"}
 
 // neverStored has the types whose values are in no command or snapshot.
 var neverStored = []string{"Code", "Reach", "Repository"}

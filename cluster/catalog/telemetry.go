@@ -175,6 +175,24 @@ func (p *Package) checkExclusionsKeepVariables(c *checker, before *Telemetry) {
 	}
 }
 
+// ExclusionsAgainst returns the exclusions that prevent storing a changed event package, because they filter by a variable that it
+// would stop recording.
+func (v *View) ExclusionsAgainst(p *Package) (against []*Exclusion) {
+	stored := v.Package(p.ID)
+	if stored == nil || p.Type != Event {
+		return nil
+	}
+
+	isDropped := func(name string) bool { return stored.Telemetry.Keeps(name) && !p.Telemetry.Keeps(name) }
+	for x := range v.ExclusionsOf(p.Owner) {
+		readsDropped := func(name string) bool { return x.reads(name, isDropped) }
+		if (x.PackageID == "" || x.PackageID == p.ID) && slices.ContainsFunc(x.variables(), readsDropped) {
+			against = append(against, x)
+		}
+	}
+	return against
+}
+
 func (t *Telemetry) equal(o *Telemetry) bool {
 	sameVariables := t.Declared == o.Declared && slices.Equal(t.Variables, o.Variables)
 	samePage := t.PublicPage == o.PublicPage && t.OptOut == o.OptOut

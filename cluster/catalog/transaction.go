@@ -151,6 +151,16 @@ func (op *Op) object() (obj object, ok bool) {
 	return obj, set == 1
 }
 
+// Put returns the operation that stores an object, which must be a pointer to a type that has a field in [Op].
+func Put(object any) (op Op) {
+	for _, field := range reflect.ValueOf(&op).Elem().Fields() {
+		if field.Type() == reflect.TypeOf(object) {
+			field.Set(reflect.ValueOf(object))
+		}
+	}
+	return op
+}
+
 // Target returns the object that the operation puts, deletes or converts, whose version is
 // compared with IfVersion. It also returns the name of its owner, if the operation puts an object
 // that has one.

@@ -46,11 +46,11 @@ var omissions = map[string]map[omission]string{
 	"exclusion": {identifies: "owner query import cidr package package_id from to", describes: "reason"},
 	"package": {
 		identifies: "owner id name type image backend_registry incoming_path",
-		stays: "domains notes public_counts hidden_public_counts advisories installer apt rpm latest_of_host listed " +
-			"installation_id variables public_page opt_out token_hashes",
+		stays: "domains notes public_counts hidden_public_counts advisories installer apt rpm latest_of_host " +
+			"installation_id variables opt_out token_hashes",
 		staysByOwn: "withdrawn",
 		resets:     "access_tokens restricted all_variables",
-		closes:     "routes plain_http allow_private_pulls token_host serve_with_stored_credentials",
+		closes:     "listed public_page routes plain_http allow_private_pulls token_host serve_with_stored_credentials",
 		describes:  "short_description long_description website counts latest_version",
 		directs: "repository_name public_name failover_registries always_proxy mirrors project repository_url failover_indexes files " +
 			"first_match outgoing_url kind failover_origins platform_urls version redirect_status",

@@ -42,8 +42,8 @@ type Document struct {
 	Networks      []Network
 	Exclusions    []*Exclusion
 
-	// ListsExclusions is true if the file has the key exclusions, even without entries.
-	ListsExclusions bool
+	// sections has the top-level keys with lists of entries that the file has, even if these are empty.
+	sections map[string]bool
 
 	// Problems are the errors found while reading. A document with errors can't be planned, but the
 	// rest is still checked, so that all errors are reported at once.
@@ -91,7 +91,7 @@ type Package struct {
 	// Installs is the value of the key installer, if that value is a boolean. True keeps the settings of an existing installer.
 	Installs *bool
 
-	// givenFlags are the keys of [catalog.PackageFlags] that the entry sets.
+	// givenFlags are the keys of [catalog.PackageFlags] that the entry sets, perhaps by leaving them out.
 	givenFlags []string
 
 	omitsDomains  bool

@@ -148,8 +148,9 @@ func (p *parser) organization(m *syntax.Mapping) {
 	e := p.begin(m, &o.Position)
 
 	e.Required("name", "set it to a short name such as acme, which appears in host names")
-	e.read(&o.Organization, "name", "description", "website", "billing_email", "hide_front_page")
-	o.omitsFrontPage = e.omits("hide_front_page")
+	e.read(&o.Organization, "name", "description", "website", "billing_email")
+	hidesFrontPage := e.flagOrDefault(catalog.KindOrganization, "hide_front_page", statedOfOrganizations)
+	o.HideFrontPage, o.omitsFrontPage = isTrue(hidesFrontPage), hidesFrontPage == nil
 
 	e.mark("variable_overrides", "variable_overrides")
 	overrides, positions := e.Map("variable_overrides")

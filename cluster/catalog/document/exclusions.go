@@ -53,7 +53,7 @@ func (p *planner) planExclusions() {
 		}
 	}
 
-	if !p.opts.Prune || !p.doc.ListsExclusions {
+	if !p.opts.Prune || !p.doc.sections["exclusions"] {
 		return
 	}
 	for _, owner := range slices.Sorted(maps.Keys(p.owners)) {

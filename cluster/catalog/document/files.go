@@ -11,7 +11,7 @@ type File struct {
 // ParseFiles is like [Parse] for a catalog in one or several files. Entries may refer to entries of other files. The top-level
 // key owner and YAML anchors apply only within their file.
 func ParseFiles(files ...File) *Document {
-	doc, paths := &Document{}, pathCache{}
+	doc, paths := &Document{sections: map[string]bool{}}, pathCache{}
 	if len(files) == 1 {
 		doc.Name = files[0].Name
 	}

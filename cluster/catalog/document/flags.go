@@ -13,19 +13,17 @@ func (e entry) flags(k *Package) {
 			continue
 		}
 
-		e.mark(flag.Key, flag.Key)
-		if value := e.Bool(flag.Key); value != nil {
+		if value := e.flagOrDefault(catalog.KindPackage, flag.Key, statedOfPackages); value != nil {
 			*flag.Of(&k.Package) = *value
 			k.givenFlags = append(k.givenFlags, flag.Key)
 		}
 	}
 }
 
-// keepFlags copies the current value of each flag that the file omits to the desired package, if the flag is marked with
-// [catalog.PackageFlag.Stays].
+// keepFlags copies the current value of each flag that the entry gives no value. A manifest can't give any.
 func keepFlags(k *Package, current, desired *catalog.Package) {
 	for _, flag := range catalog.PackageFlags {
-		if flag.Stays && k.Type.Allows(flag.Key) && !slices.Contains(k.givenFlags, flag.Key) {
+		if k.Type.Allows(flag.Key) && !slices.Contains(k.givenFlags, flag.Key) {
 			*flag.Of(desired) = *flag.Of(current)
 		}
 	}

@@ -2,6 +2,7 @@ package document
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,7 +17,7 @@ func TestFlagsFollowTheirDeclaration(t *testing.T) {
 		for _, step := range []struct {
 			key  string
 			want bool
-		}{{on, true}, {"", flag.Stays}, {on, true}, {flag.Key + ": false", false}} {
+		}{{on, true}, {"", slices.Contains(StayingKeys("package"), flag.Key)}, {on, true}, {flag.Key + ": false", false}} {
 			w.apply(fmt.Sprintf(file, "file, routes: []", step.key))
 			if got := strings.Contains(w.export(), on); got != step.want {
 				t.Errorf("%s after %q: got %t, want %t", flag.Key, step.key, got, step.want)

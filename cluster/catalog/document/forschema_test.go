@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // This file exports helpers for schema_test.go, which is an external test because package schema imports this package.
@@ -33,11 +35,14 @@ func ExportAfter(t *testing.T, file string) string {
 
 // StayingKeys returns the names of the keys that stay in a kind of entry.
 func StayingKeys(kind string) (names []string) {
-	for _, k := range map[string][]stayingKey{
-		"organization": stayingOfOrganizations, "domain": stayingOfDomains, "pixel": stayingOfPixels,
-		"collection": stayingOfCollections, "package": stayingOfPackages,
-	}[kind] {
-		names = append(names, k.name)
+	stated := map[string][]statedKey{
+		"organization": statedOfOrganizations, "domain": statedOfDomains, "pixel": statedOfPixels,
+		"collection": statedOfCollections, "package": statedOfPackages,
+	}[kind]
+	for _, k := range stated {
+		if staysIfOmitted(catalog.Kind(kind), k.name, stated) {
+			names = append(names, k.name)
+		}
 	}
 	return names
 }

@@ -10,58 +10,69 @@ import (
 )
 
 // A key that an entry leaves out usually gets its default. But people also change objects on the admin pages, and a CI job then
-// applies a file that knows nothing about it. So a key stays as it is if its default would open or publish something, or would
-// discard what people add on the pages. null is the same as leaving the key out.
+// applies a file that knows nothing about it. So a key stays as it is if [catalog.OpeningKeys] says so, or if its default would move
+// an address, or discard what people add on the pages. null is the same as leaving the key out.
 
-// stayingKey is a key whose value stays if an entry leaves it out.
-type stayingKey struct {
+// statedKey is a key that exports state even if it has its default. If an entry leaves it out, it stays, unless [staysIfOmitted] denies that.
+type statedKey struct {
 	name  string
 	reset key // what an entry says to get the default
 }
 
-func stays(name string, empty word) stayingKey { return stayingKey{name, key{name, empty}} }
+func stated(name string, empty word) statedKey { return statedKey{name, key{name, empty}} }
 
 const noText, noList, off word = `""`, "[]", "false"
 
 var (
-	stayingOfOrganizations = []stayingKey{stays("hide_front_page", off), stays("notes", noList)}
-	stayingOfDomains       = []stayingKey{stays("hsts", noText)}
-	stayingOfPixels        = []stayingKey{stays("domains", noList)}
-	stayingOfCollections   = []stayingKey{stays("public_domain", noText)}
+	statedOfOrganizations = []statedKey{stated("hide_front_page", off), stated("notes", noList)}
+	statedOfDomains       = []statedKey{stated("hsts", noText)}
+	statedOfPixels        = []statedKey{stated("domains", noList)}
+	statedOfCollections   = []statedKey{stated("public_domain", noText)}
 
-	stayingOfPackages = slices.Concat([]stayingKey{
-		stays("domains", noList), stays("notes", noList), stays("public_counts", noList), stays("hidden_public_counts", noList),
-		stays("advisories", noList), stays("installer", off),
-	}, stayingFlags(), []stayingKey{
-		stays("installation_id", noText),
+	statedOfPackages = []statedKey{
+		stated("domains", noList), stated("notes", noList), stated("public_counts", noList), stated("hidden_public_counts", noList),
+		stated("advisories", noList), stated("installer", off), stated("apt", off), stated("rpm", off), stated("latest_of_host", off),
+		stated("listed", off), stated("installation_id", noText),
 		{"variables", key{"all_variables", word("true")}},
-		stays("public_page", off), stays("opt_out", noText),
+		stated("public_page", off), stated("opt_out", noText),
 		{"token_hashes", key{"restricted", off}},
-	})
+	}
 )
 
-func stayingFlags() (staying []stayingKey) {
-	for _, flag := range catalog.PackageFlags {
-		if flag.Stays {
-			staying = append(staying, stays(flag.Key, off))
+// staysIfOmitted reports whether a key keeps its value if an entry leaves it out. stated are the stated keys of the kind.
+func staysIfOmitted(kind catalog.Kind, name string, stated []statedKey) bool {
+	for _, k := range catalog.OpeningKeys {
+		if k.Kind == kind && k.Name == name {
+			return k.Stays
 		}
 	}
-	return staying
+	return slices.ContainsFunc(stated, func(k statedKey) bool { return k.name == name })
 }
 
-// stayingKeysOf returns the keys of an object that stay, except those inside its lists.
-func stayingKeysOf(object any) []stayingKey {
+// flagOrDefault reads a key that is true or false. If the entry leaves it out, the result is nil for a key that stays, and
+// otherwise false.
+func (e entry) flagOrDefault(kind catalog.Kind, name string, stated []statedKey) *bool {
+	e.mark(name, name)
+	value := e.Bool(name)
+	if value == nil && !staysIfOmitted(kind, name, stated) {
+		return new(false)
+	}
+	return value
+}
+
+// statedKeysOf returns the stated keys of an object, except those inside its lists.
+func statedKeysOf(object any) []statedKey {
 	switch o := object.(type) {
 	case *catalog.Organization:
-		return stayingOfOrganizations
+		return statedOfOrganizations
 	case *catalog.Domain:
-		return stayingOfDomains
+		return statedOfDomains
 	case *catalog.Pixel:
-		return stayingOfPixels
+		return statedOfPixels
 	case *catalog.Collection:
-		return stayingOfCollections
+		return statedOfCollections
 	case *catalog.Package:
-		return slices.DeleteFunc(slices.Clone(stayingOfPackages), func(k stayingKey) bool { return !o.Type.Allows(k.name) })
+		return slices.DeleteFunc(slices.Clone(statedOfPackages), func(k statedKey) bool { return !o.Type.Allows(k.name) })
 	}
 	return nil
 }
@@ -70,7 +81,7 @@ func stayingKeysOf(object any) []stayingKey {
 // wouldn't undo a later change of these keys.
 func exportedKeys(object any) keys {
 	ks := keysOf(object)
-	for _, k := range stayingKeysOf(object) {
+	for _, k := range statedKeysOf(object) {
 		if !ks.has(k.name) {
 			ks = append(ks, k.reset)
 		}
@@ -106,7 +117,7 @@ func (ks keys) has(name string) bool {
 // overwrite other keys of the entry.
 func ResetKey(object any, entry map[string]any, name string) {
 	delete(entry, name)
-	for _, k := range stayingKeysOf(object) {
+	for _, k := range statedKeysOf(object) {
 		if _, isSet := entry[k.reset.name]; k.name == name && !isSet {
 			entry[k.reset.name] = jsonValue(k.reset.value)
 		}
@@ -210,29 +221,10 @@ func (p *planner) keepDomainLimits(k *Package, current, desired *catalog.Package
 	}
 }
 
-// keepProxying lets the routes that omit the key always_proxy keep it. A redirect would publish the outgoing URL, which may contain
-// a secret. A route whose path is new is recognized by that URL.
+// keepProxying lets the routes that omit the key always_proxy keep it.
 func keepProxying(k *Package, current, desired *catalog.Package) {
-	if !slices.ContainsFunc(current.Routes, func(r catalog.Route) bool { return r.AlwaysProxy }) {
-		return
-	}
-
 	for _, i := range k.omitsProxyAt {
-		r := &desired.Routes[i]
-		if r.OutgoingURL == nil {
-			continue
-		}
-
-		hasPath := func(was catalog.Route) bool { return was.IncomingPath == r.IncomingPath }
-		isSame := func(was catalog.Route) bool { return hasPath(was) && was.Domain == r.Domain }
-		switch {
-		case slices.ContainsFunc(current.Routes, isSame):
-		case slices.ContainsFunc(current.Routes, hasPath):
-			isSame = hasPath
-		default:
-			isSame = func(was catalog.Route) bool { return was.OutgoingURL != nil && *was.OutgoingURL == *r.OutgoingURL }
-		}
-		r.AlwaysProxy = slices.ContainsFunc(current.Routes, func(was catalog.Route) bool { return was.AlwaysProxy && isSame(was) })
+		desired.Routes[i].AlwaysProxy = current.Proxies(&desired.Routes[i])
 	}
 }
 

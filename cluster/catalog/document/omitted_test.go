@@ -34,10 +34,10 @@ organizations: [{name: acme, hide_front_page: true, notes: [{date: 2026-11-01, t
 domains: [{name: a.example, hsts: 4320h}, {name: b.example, hsts: never}]
 packages:
   - {name: usage, id: usage, type: event, routes: [{incoming_path: /usage, domain: a.example}], domains: [a.example, default_host],
-     access_tokens: [secret], installation_id: instance, variables: [nodes], public_page: true, opt_out: Ask us}
+     access_tokens: [secret], installation_id: instance, variables: [nodes], opt_out: Ask us}
   - {name: cli, id: cli, type: file, routes: [{incoming_path: /check, kind: check, latest_version: 1, domain: b.example}], domains: [a.example, b.example],
      notes: [{date: 2026-11-01, text: Talk}], public_counts: ["npm:cli"], hidden_public_counts: ["pypi:cli"], variables: [],
-     advisories: [{id: A-1, affected: "< 1"}], installer: {main: false}, apt: true, rpm: true, latest_of_host: true, listed: true}
+     advisories: [{id: A-1, affected: "< 1"}], installer: {main: false}, apt: true, rpm: true, latest_of_host: true}
   - {name: py, id: py, type: python, domains: [a.example, b.example],
      files: [{file_name: py-1.whl, version: 1, url: "https://o.example/py-1.whl", domain: a.example}]}
 pixels: [{name: home, id: home, domains: [a.example]}]
@@ -82,8 +82,9 @@ func TestClosedFileSetsEveryKeyThatStays(t *testing.T) {
 		{view.Package("usage"), view.Package("cli")},
 	} {
 		for _, object := range objects {
-			for _, k := range stayingKeysOf(object) {
-				assert.True(t, slices.ContainsFunc(objects, func(o any) bool { return keysOf(o).has(k.name) }), "%s of %T", k.name, object)
+			ref, _ := catalog.RefOf(object)
+			for _, name := range StayingKeys(string(ref.Kind)) {
+				assert.True(t, slices.ContainsFunc(objects, func(o any) bool { return keysOf(o).has(name) }), "%s of %T", name, object)
 			}
 		}
 	}
@@ -117,7 +118,7 @@ func TestResetKeyGivesEveryKeyItsDefault(t *testing.T) {
 	} {
 		for _, object := range objects {
 			entry := ExportEntry(view, object)
-			for _, k := range stayingKeysOf(object) {
+			for _, k := range statedKeysOf(object) {
 				ResetKey(object, entry, k.name)
 			}
 			if routes, ok := entry["routes"].([]any); ok {
@@ -210,5 +211,19 @@ func TestARouteKeepsHidingItsOutgoingURL(t *testing.T) {
 		w.apply(fmt.Sprintf(file, `incoming_path: /a, outgoing_url: "https://o.example/a?key=secret", always_proxy: true`))
 		w.apply(fmt.Sprintf(file, route))
 		assert.Equal(t, want, w.store.View().Package("p").Routes[0].AlwaysProxy, route)
+	}
+}
+
+func TestADeletedLineClosesAPage(t *testing.T) {
+	const file = "{organizations: [{name: acme}], packages: [{owner: acme, id: p, name: p, type: file, incoming_path: /check, kind: check, latest_version: 1, %s}]}"
+	for _, left := range []string{"", "listed: ~, public_page: ~"} {
+		w := newTestCatalog(t)
+		w.apply(fmt.Sprintf(file, "listed: true, public_page: true"))
+
+		w.apply(fmt.Sprintf(file, left))
+
+		p := w.store.View().Package("p")
+		assert.False(t, p.Listed, "listed after %q", left)
+		assert.False(t, p.TelemetrySettings().PublicPage, "public_page after %q", left)
 	}
 }

@@ -12,6 +12,8 @@ import (
 // sections are the top-level keys of a file.
 var sections = []string{"owner", "organizations", "users", "packages", "domains", "pixels", "collections", "networks", "exclusions"}
 
+const isManifest, applyAsManifest = "this is a gateway manifest, not a catalog file", "apply it with --format manifest"
+
 // Parse reads a catalog file. The document is never nil, and contains all valid entries. The
 // returned errors are also in its Problems, ordered by position. name is only used in messages.
 func Parse(name string, data []byte) (*Document, []*Problem) {
@@ -60,7 +62,7 @@ func (p *parser) readEntry(e syntax.Entry) {
 	case read != nil:
 		p.readElement(e, read)
 	case isFirst && key == "rules":
-		p.r.At(e.Key, key, "this is a gateway manifest, not a catalog file", "apply it with --format manifest")
+		p.r.At(e.Key, key, isManifest, applyAsManifest)
 	case isFirst:
 		p.r.At(e.Key, key, fmt.Sprintf("unknown key %q", key), syntax.DidYouMean(key, sections))
 	}
@@ -69,9 +71,7 @@ func (p *parser) readEntry(e syntax.Entry) {
 // readElement reads an element of a section, or reports that the section isn't a list.
 func (p *parser) readElement(e syntax.Entry, read func(*syntax.Mapping)) {
 	section := e.Key.Value
-	if section == "exclusions" {
-		p.doc.ListsExclusions = true
-	}
+	p.doc.sections[section] = true
 
 	value := syntax.Follow(e.Value)
 	if e.Index < 0 {

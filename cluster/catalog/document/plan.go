@@ -9,9 +9,13 @@ import (
 // PlanOptions configure [Document.Plan].
 type PlanOptions struct {
 	// Prune deletes the packages, domains, pixels and collections that belong to the document's owners but aren't listed in it.
-	// Organizations, users and images of a listed collection are never deleted. Exclusions are deleted only if the document
-	// contains the key exclusions, and members are removed only from organizations that have the key members.
+	// Organizations, users and images of a listed collection are never deleted. Exclusions and networks are deleted only if the
+	// document has their key, and members are removed only from organizations that have the key members.
 	Prune bool
+
+	// IsFolder means that the document is a set of files, which usually has a file for each organization. With Prune, the plan then
+	// warns an operator of the organizations that it leaves out.
+	IsFolder bool
 
 	// Includes reports whether a collection's pattern includes an image. Prune requires it.
 	Includes func(pattern, image string) bool
@@ -97,6 +101,7 @@ func (d *Document) Plan(view *catalog.View, opts PlanOptions) (*Plan, []*Problem
 	p.planExclusions()
 	if opts.Prune {
 		p.prune()
+		p.warnOfOmittedOrganizations()
 	}
 
 	steps := p.orderSteps()

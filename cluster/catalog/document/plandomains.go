@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
 // desiredClaim is a claim that the document needs.
@@ -133,6 +134,39 @@ func (p *planner) prune() {
 			p.drop(catalog.KindDomain, d.ID, domainName(d), d, d.Version)
 		}
 	}
+}
+
+// maxNamed is the number of organizations that a warning names.
+const maxNamed = 100
+
+// warnOfOmittedOrganizations names the organizations whose packages aren't pruned because no file mentions them. Their files may have
+// been deleted. But they may also be managed on the pages, so they stay.
+func (p *planner) warnOfOmittedOrganizations() {
+	if !p.opts.IsFolder || p.opts.Owns != nil {
+		return
+	}
+
+	var omitted []string
+	for org := range p.view.Organizations() {
+		if !p.owners[org.Name] && p.keepsPackages(org.Name) {
+			omitted = append(omitted, org.Name)
+		}
+	}
+	if len(omitted) > 0 {
+		slices.Sort(omitted)
+		p.warn("no file mentions these organizations, so their packages stay: %s; to delete the packages of one, list it under organizations without them",
+			text.Some(omitted, maxNamed))
+	}
+}
+
+// keepsPackages reports whether an owner has a package that the document doesn't transfer to another owner.
+func (p *planner) keepsPackages(owner string) bool {
+	for k := range p.view.PackagesOf(owner) {
+		if p.packagesByID[k.ID] == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // prunePackages deletes an owner's packages that are not in the document. It keeps packages that one of the document's

@@ -540,7 +540,7 @@ func (p *planner) packagesNamed(owner, name string) (found []*catalog.Package) {
 	return found
 }
 
-// planNetworks plans the entries, which are identified by asn or cidr. If the file has networks, others
+// planNetworks plans the entries, which are identified by asn or cidr. If an operator's file has the key networks, others
 // are pruned.
 func (p *planner) planNetworks() {
 	for i := range p.doc.Networks {
@@ -560,7 +560,7 @@ func (p *planner) planNetworks() {
 		p.put(catalog.Op{Network: &desired}, desired.Name(), current, &desired, desired.Version, step{pos: &n.Position})
 	}
 
-	if !p.opts.Prune || len(p.doc.Networks) == 0 {
+	if !p.opts.Prune || !p.doc.sections["networks"] || p.opts.Owns != nil {
 		return
 	}
 	for n := range p.view.Networks() {

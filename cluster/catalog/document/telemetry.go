@@ -12,8 +12,7 @@ func (e entry) telemetry(k *Package) {
 	change := &k.TelemetryChange
 	e.recordedVariables(change)
 
-	e.mark("public_page", "public_page")
-	change.PublicPage = e.Bool("public_page")
+	change.PublicPage = e.flagOrDefault(catalog.KindPackage, "public_page", statedOfPackages)
 	if !e.omits("opt_out") {
 		e.mark("opt_out", "opt_out")
 		change.OptOut = new(e.Text("opt_out"))

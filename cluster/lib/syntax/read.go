@@ -51,6 +51,13 @@ func (r *Reader) Read(data []byte, visit func(Entry)) {
 	}
 	r.text, r.budget = data, len(data)+1<<20
 
+	visitAll := visit
+	visit = func(e Entry) {
+		if r.Count() < MaxCounted {
+			visitAll(e)
+		}
+	}
+
 	start := bytes.TrimLeft(data, whiteSpace)
 	switch {
 	case bytes.HasPrefix(start, []byte("{")):
@@ -137,6 +144,10 @@ func position(data []byte, at int) (line, column int) {
 // maxProblems is the number of errors that are kept for a file: the first ones by position. Further
 // ones are counted.
 const maxProblems = 1000
+
+// MaxCounted is the number of errors after which [Reader.Read] ignores further entries. Such a file is of another kind, and its
+// entries would only fill the memory.
+const MaxCounted = 10_000
 
 // Reader reads a file and collects its errors.
 type Reader struct {

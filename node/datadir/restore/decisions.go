@@ -1,9 +1,9 @@
 package restore
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +14,7 @@ import (
 )
 
 // A restore in place undoes mistakes. It must not undo what people have stopped on purpose since the backup: a withdrawn release,
-// a revoked token, a user's access. The data directory's catalog still has these decisions.
+// a revoked token, a user's access, a closed page. The data directory's catalog still has these decisions.
 
 // laterCatalog returns the latest readable catalog in the data directory that descends from the backup's, or nil. After a restore
 // of an older backup, that is one which the restore has replaced. It lacks what was decided since, so isCurrent is false.
@@ -31,18 +31,19 @@ func (r *run) laterCatalog() (_ *catalog.View, isCurrent bool) {
 
 // decisions adds the decisions of a later catalog to a restored one.
 type decisions struct {
-	store *catalog.Store // the restored catalog
-	later *catalog.View
-	now   time.Time
-	last  map[string]*catalog.AuditEntry // the later catalog's last entry for each ID
-	notes []string
+	backup *catalog.View
+	store  *catalog.Store // the restored catalog
+	later  *catalog.View
+	now    time.Time
+	last   map[catalog.Ref]*catalog.AuditEntry // the later catalog's last entry for each object
+	notes  []string
 }
 
 // keepDecisions returns the restored catalog with the decisions of a later one, and a sentence about each.
 func keepDecisions(restored, later *catalog.View, now time.Time) (_ *catalog.View, notes []string) {
-	d := &decisions{store: catalog.NewStore(), later: later, now: now, last: map[string]*catalog.AuditEntry{}}
+	d := &decisions{backup: restored, store: catalog.NewStore(), later: later, now: now, last: map[catalog.Ref]*catalog.AuditEntry{}}
 	for e := range later.AuditAfter(0) {
-		d.last[e.ID] = e
+		d.last[catalog.Ref{Kind: e.Kind, ID: e.ID}] = e
 	}
 
 	restored, withdrawals := restored.WithWithdrawalsOf(later)
@@ -55,17 +56,28 @@ func keepDecisions(restored, later *catalog.View, now time.Time) (_ *catalog.Vie
 		d.keepAccount(user)
 		d.keepRoles(user)
 		d.keepTokens(restored.TokensOf(user.ID), user.Name)
-		d.keepShares(user.Name)
 	}
 	for org := range restored.Organizations() {
+		keepClosed(d, org, lastState(d, org), org.Name)
 		d.keepTokens(restored.TokensOfOrganization(org.ID), org.Name)
-		d.keepShares(org.Name)
 	}
 	for p := range restored.Packages() {
-		d.keepEventTokens(p)
+		d.keepPackageClosed(p)
+	}
+	for c := range restored.Collections() {
+		keepClosed(d, c, lastState(d, c), c.Pattern+" of "+c.Owner)
+		keepClosed(d, c, d.namesakeOfCollection(c), c.Pattern+" of "+c.Owner)
+	}
+	for c := range restored.Credentials() {
+		keepClosed(d, c, cmp.Or(later.CredentialFor(c.Owner, c.Registry), lastState(d, c)), "of "+cmp.Or(c.Owner, "the operator")+" for "+c.Registry)
+	}
+	for s := range restored.Shares() {
+		name := s.ID + " of " + s.Owner
+		d.keepEnded(catalog.KindShare, s.ID, "the shared link "+name+" stays revoked", s.PackageID, s.SegmentID, restored.OwnerID(s.Owner))
+		keepClosed(d, s, lastState(d, s), name)
 	}
 	for secret := range restored.Secrets("") {
-		end := d.last[secret.ID]
+		end := d.last[catalog.Ref{Kind: catalog.KindSecret, ID: secret.ID}]
 		if byPerson := end != nil && end.Actor.Kind != "node"; byPerson && notify.IsSubscription(secret) {
 			d.keepEnded(catalog.KindSecret, secret.ID, "a notification stays removed")
 		}
@@ -79,38 +91,15 @@ func keepDecisions(restored, later *catalog.View, now time.Time) (_ *catalog.Vie
 }
 
 func (d *decisions) keepAccount(user *catalog.User) {
-	login := func() *catalog.Login {
-		if stored := d.store.View().Login(user.ID); stored != nil {
-			return new(*stored)
-		}
-		return &catalog.Login{ID: user.ID}
-	}
-	later, laterLogin := d.later.User(user.ID), d.later.Login(user.ID)
-
-	disabled := login()
-	wasDisabled := disabled.Disabled
-	disabled.Disabled = true
-	switch {
-	case wasDisabled:
-	case later == nil:
-		d.keep(catalog.Op{Login: disabled}, "the deleted user "+user.Name+" returns disabled")
-	case d.later.IsDisabled(user.ID):
-		d.keep(catalog.Op{Login: disabled}, "the user "+user.Name+" stays disabled")
+	login := cmp.Or(d.store.View().Login(user.ID), &catalog.Login{ID: user.ID})
+	if d.later.User(user.ID) == nil && !login.Disabled {
+		disabled := *login
+		disabled.Disabled = true
+		d.keep("the deleted user "+user.Name+" returns disabled", catalog.Op{Login: &disabled})
 	}
 
-	if changed := login(); laterLogin != nil && changed.Password != "" && changed.Password != laterLogin.Password {
-		changed.Password = laterLogin.Password
-		d.keep(catalog.Op{Login: changed}, "the earlier password of "+user.Name+" stays invalid")
-	}
-	if changed := login(); laterLogin != nil && changed.Identity != nil && !reflect.DeepEqual(changed.Identity, laterLogin.Identity) {
-		changed.Identity = laterLogin.Identity
-		d.keep(catalog.Op{Login: changed}, "the earlier single sign-on account of "+user.Name+" stays unlinked")
-	}
-	if later != nil && user.Operator && !later.Operator {
-		demoted := *user
-		demoted.Operator = false
-		d.keep(catalog.Op{User: &demoted}, user.Name+" stays without the rights of an operator")
-	}
+	keepClosed(d, login, d.later.Login(user.ID), user.Name) // the last state of a deleted login lacks its secrets
+	keepClosed(d, user, lastState(d, user), user.Name)
 }
 
 // keepRoles keeps a user's removal from organizations and packages, and lower roles in them.
@@ -118,30 +107,20 @@ func (d *decisions) keepRoles(user *catalog.User) {
 	restored := d.store.View()
 	for m := range restored.MembershipsOfUser(user.ID) {
 		org := restored.OrganizationByID(m.OrganizationID)
-		switch later := d.later.MembershipOf(org.ID, user.ID); {
-		case later == nil:
+		later := d.later.MembershipOf(org.ID, user.ID)
+		if later == nil {
 			d.keepEnded(catalog.KindMembership, m.ID, user.Name+" stays removed from "+org.Name, org.ID)
-		case !later.Role.Includes(m.Role):
-			demoted := *m
-			demoted.Role = later.Role
-			d.keep(catalog.Op{Membership: &demoted}, fmt.Sprintf("%s keeps the role %s in %s", user.Name, later.Role, org.Name))
 		}
+		keepClosed(d, m, cmp.Or(later, lastState(d, m)), user.Name+" in "+org.Name)
 	}
 
-	laterLevels := map[string]catalog.Role{}
-	for p := range d.later.PermissionsOfUser(user.ID) {
-		laterLevels[p.PackageID] = p.Level
-	}
 	for p := range restored.PermissionsOfUser(user.ID) {
 		name := nameOf(restored.Package(p.PackageID))
-		switch level := laterLevels[p.PackageID]; {
-		case level == "":
+		later := d.later.PermissionOf(p.PackageID, user.ID)
+		if later == nil {
 			d.keepEnded(catalog.KindPermission, p.ID, user.Name+" stays removed from "+name, p.PackageID, p.OrganizationID)
-		case !level.Includes(p.Level):
-			demoted := *p
-			demoted.Level = level
-			d.keep(catalog.Op{Permission: &demoted}, fmt.Sprintf("%s keeps the role %s in %s", user.Name, level, name))
 		}
+		keepClosed(d, p, cmp.Or(later, lastState(d, p)), user.Name+" in "+name)
 	}
 }
 
@@ -153,66 +132,19 @@ func (d *decisions) keepTokens(tokens iter.Seq[*catalog.Token], holder string) {
 	}
 }
 
-func (d *decisions) keepShares(owner string) {
-	restored := d.store.View()
-	for s := range restored.SharesOf(owner) {
-		d.keepEnded(catalog.KindShare, s.ID, "the shared link "+s.ID+" of "+owner+" stays revoked", s.PackageID, s.SegmentID, restored.OwnerID(owner))
-
-		later := d.later.Share(s.ID)
-		if later == nil {
-			continue
-		}
-		narrowed := *s
-		narrowed.Installations = s.Installations && later.Installations
-		narrowed.PublicCounts = s.PublicCounts && later.PublicCounts
-		if narrowed.Installations != s.Installations || narrowed.PublicCounts != s.PublicCounts {
-			d.keep(catalog.Op{Share: &narrowed}, "what was hidden from the shared link "+s.ID+" of "+owner+" stays hidden")
-		}
-	}
-}
-
-func (d *decisions) keepEventTokens(p *catalog.Package) {
-	later := d.later.Package(p.ID)
-	if p.Events == nil || len(p.Events.TokenHashes) == 0 {
-		return
-	}
-	if later == nil && d.changedEvents(p) {
-		d.notes = append(d.notes, "not kept, so repeat it if you can: a change to the tokens for the events of "+nameOf(p)+" (it was deleted with them)")
-	}
-	if later == nil || later.Events == nil || !later.Events.Restricted {
-		return
-	}
-
-	valid := slices.DeleteFunc(slices.Clone(p.Events.TokenHashes), func(hash string) bool { return !slices.Contains(later.Events.TokenHashes, hash) })
-	if len(valid) < len(p.Events.TokenHashes) {
-		changed := *p
-		changed.Events = later.Events // with the tokens that have replaced them
-		d.keep(catalog.Op{Package: &changed}, "the earlier tokens for the events of "+nameOf(p)+" stay revoked")
-	}
-}
-
-// changedEvents reports whether the later catalog has changed the settings for the events of a restored package.
-func (d *decisions) changedEvents(p *catalog.Package) bool {
-	for e := range d.later.AuditAfter(0) {
-		if e.ID == p.ID && e.Version > p.Version && strings.Contains(e.After, `"events":`) {
-			return true
-		}
-	}
-	return false
-}
-
 // keepEnded deletes an object that the later catalog lacks, unless it went with one of the parents. Their IDs may be empty.
 func (d *decisions) keepEnded(kind catalog.Kind, id, note string, parents ...string) {
+	ref := catalog.Ref{Kind: kind, ID: id}
 	hasEnded := d.later.Object(kind, id) == nil && d.store.View().Object(kind, id) != nil
-	if hasEnded && !slices.ContainsFunc(parents, func(parent string) bool { return d.wentWith(id, parent) }) {
-		d.keep(catalog.Op{Delete: &catalog.Ref{Kind: kind, ID: id}}, note)
+	if hasEnded && !slices.ContainsFunc(parents, func(parent string) bool { return d.wentWith(ref, parent) }) {
+		d.keep(note, catalog.Op{Delete: &ref})
 	}
 }
 
 // wentWith reports whether the command that ended an object also deleted its parent, or gave that package to another owner.
 // Undoing that may be the purpose of the restore.
-func (d *decisions) wentWith(id, parent string) bool {
-	end := d.last[id]
+func (d *decisions) wentWith(object catalog.Ref, parent string) bool {
+	end := d.last[object]
 	if end == nil || parent == "" {
 		return false
 	}
@@ -233,10 +165,10 @@ func (d *decisions) wentWith(id, parent string) bool {
 	return false
 }
 
-// keep applies the operation that repeats a decision, unless it would leave nobody in charge. note says what it does.
-func (d *decisions) keep(op catalog.Op, note string) {
+// keep applies the operations that repeat a decision, unless they would leave nobody in charge. note says what they do.
+func (d *decisions) keep(note string, ops ...catalog.Op) {
 	before := d.store.View()
-	result, _ := d.store.Apply(catalog.NewCommand(d.now, restoreActor, op))
+	result, _ := d.store.Apply(catalog.NewCommand(d.now, restoreActor, ops...))
 
 	obstacle := d.leftWithout(before, d.store.View())
 	if len(result.Errors) > 0 {

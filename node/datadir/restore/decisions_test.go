@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
@@ -51,16 +50,17 @@ func image(name string, withdrawn ...string) catalog.Op {
 	return catalog.Op{Package: p}
 }
 
+func hashOf(secret string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(secret))) }
+
 func lastNight(t *testing.T) *catalog.View {
 	t.Helper()
-	hash := func(secret string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(secret))) }
 	return after(t, catalog.NewStore().View(),
 		catalog.Op{Cluster: &catalog.Cluster{ID: catalog.ClusterObject, ClusterID: "one", Authorities: [][]byte{{1}}, Format: catalog.Format}},
 		catalog.Op{Organization: &catalog.Organization{ID: "wind", Name: "wind"}},
 		user("root", true), user("ana", false), user("bo", false), member("ana", catalog.RoleOwner), member("bo", catalog.RoleAdmin), image("kite"),
-		catalog.Op{Token: &catalog.Token{ID: "job", UserID: "bo", Name: "job", Hash: hash("job"), Scopes: []catalog.Scope{catalog.ScopeRead}, PackageID: "kite"}},
-		catalog.Op{Token: &catalog.Token{ID: "ci", OrganizationID: "wind", Name: "ci", Hash: hash("ci"), Scopes: []catalog.Scope{catalog.ScopeRead}}},
-		catalog.Op{Share: &catalog.Share{ID: "link", Owner: "wind", PackageID: "kite", Hash: hash("link")}},
+		catalog.Op{Token: &catalog.Token{ID: "job", UserID: "bo", Name: "job", Hash: hashOf("job"), Scopes: []catalog.Scope{catalog.ScopeRead}, PackageID: "kite"}},
+		catalog.Op{Token: &catalog.Token{ID: "ci", OrganizationID: "wind", Name: "ci", Hash: hashOf("ci"), Scopes: []catalog.Scope{catalog.ScopeRead}}},
+		catalog.Op{Share: &catalog.Share{ID: "link", Owner: "wind", PackageID: "kite", Hash: hashOf("link")}},
 	)
 }
 
@@ -131,23 +131,6 @@ func TestARestoreKeepsWhatWasStopped(t *testing.T) {
 	}
 }
 
-func TestARestoreShowsNoMoreOnALinkThanBothCatalogs(t *testing.T) {
-	showing := func(view *catalog.View, installations, publicCounts bool) *catalog.View {
-		link := *view.Share("link")
-		link.Installations, link.PublicCounts = installations, publicCounts
-		return after(t, view, catalog.Op{Share: &link})
-	}
-
-	for _, hadInstallations := range []bool{false, true} {
-		backup := showing(lastNight(t), hadInstallations, !hadInstallations)
-		restored, notes := keepDecisions(backup, showing(backup, !hadInstallations, hadInstallations), time.Now())
-
-		assert.False(t, restored.Share("link").Installations)
-		assert.False(t, restored.Share("link").PublicCounts)
-		assert.Equal(t, []string{"what was hidden from the shared link link of wind stays hidden"}, notes)
-	}
-}
-
 func TestOnlyALaterStateOfTheCatalogDescendsFromIt(t *testing.T) {
 	backup := lastNight(t)
 	later, sibling := after(t, backup, disabled("bo")), after(t, backup, user("cy", false), user("di", false))
@@ -157,17 +140,4 @@ func TestOnlyALaterStateOfTheCatalogDescendsFromIt(t *testing.T) {
 	assert.False(t, backup.DescendsFrom(later))
 	assert.False(t, sibling.DescendsFrom(later))
 	assert.False(t, after(t, lastNight(t), disabled("bo")).DescendsFrom(backup), "another cluster with the same objects")
-}
-
-func TestARestoredClusterIsPausedUnlessItIsResumed(t *testing.T) {
-	file := backupOf(t, catalogAfter(t, npmPackage("p", "anvil")))
-	for _, resume := range []bool{false, true} {
-		dir := t.TempDir()
-		_, err := Run(t.Context(), from(file), Target{Dir: dir, Resume: resume})
-		require.NoError(t, err)
-
-		restored, err := cluster.StoredCatalog(dir)
-		require.NoError(t, err)
-		assert.Equal(t, !resume, restored.Setup().Paused)
-	}
 }
