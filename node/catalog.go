@@ -11,6 +11,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/effects"
 	"github.com/tallygate/tallygate/cluster/access"
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/node/api/admin"
 	"github.com/tallygate/tallygate/node/change"
 )
@@ -63,8 +64,7 @@ func (n *clusterLayer) importManifest(ctx context.Context) error {
 
 	changes := change.Service{Catalog: n.cluster, BaseDomain: n.settings.BaseDomain, Table: n.publisher.Table}
 	applied, err := admin.Apply(ctx, changes, admin.ApplyOptions{
-		Name:     filepath.Base(path),
-		Data:     data,
+		Files:    []document.File{{Name: filepath.Base(path), Data: data}},
 		Manifest: true,
 		Owner:    n.settings.ManifestOwner,
 		Users:    true,

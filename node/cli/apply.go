@@ -43,7 +43,7 @@ func (c *applyCommand) Run(ctx context.Context, env *environment) error {
 	c.insists = c.insistence(env)
 	up, err := c.upload(ctx, env)
 	if err != nil {
-		return err
+		return errors.Join(withOutcome(err), c.printRefusal(env, err))
 	}
 
 	query := url.Values{

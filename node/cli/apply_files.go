@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 
@@ -37,17 +35,24 @@ func (c *applyCommand) upload(ctx context.Context, env *environment) (upload, er
 		return upload{}, usage("a manifest is one file, but -f names %d; put all rules into one file", len(paths))
 	}
 
-	files, err := readCatalogFiles(paths, env.stdin, c.Prune)
+	files, err := readCatalogFiles(paths, env.stdin)
 	refused, _ := errors.AsType[*api.Error](err)
 	isTooLarge := refused != nil && refused.Status == http.StatusRequestEntityTooLarge
 	if isTooLarge && c.nonOperator(ctx) != nil {
-		return upload{}, wire.FileTooLarge(wire.MaxOwnersBytes)
+		return upload{}, wire.OwnersLimit.Exceeded()
 	}
 	if err != nil {
 		return upload{}, err
 	}
 
-	if len(files) == 1 {
+	if c.Format != "manifest" {
+		if err := wire.Screen(files, c.Prune); err != nil {
+			return upload{}, err
+		}
+	}
+
+	namesFolder := c.Format != "manifest" && slices.ContainsFunc(slices.Concat(c.Files, c.More), isFolder)
+	if len(files) == 1 && !namesFolder {
 		return upload{body: files[0].Data, query: url.Values{"name": {files[0].Name}, "format": {c.Format}}}, nil
 	}
 	body, contentType := wire.EncodeFiles(files)
@@ -114,11 +119,8 @@ func (s *pathSet) contains(path string) bool {
 	return slices.ContainsFunc(s.infos, func(other fs.FileInfo) bool { return os.SameFile(info, other) })
 }
 
-// lineWithContent matches a line of YAML that is neither blank, nor a comment, nor the start of a document.
-var lineWithContent = regexp.MustCompile(`(?m)^(---)?[ \t]*([^\s#-]|-[^-])`)
-
-// readCatalogFiles returns the files, unless one is empty or they are too large for any node. A single file is named without its folder.
-func readCatalogFiles(paths []string, stdin io.Reader, prune bool) ([]document.File, error) {
+// readCatalogFiles returns the files, unless they are too large for any node. A single file is named without its folder.
+func readCatalogFiles(paths []string, stdin io.Reader) ([]document.File, error) {
 	var files []document.File
 	total := 0
 	for _, path := range paths {
@@ -134,16 +136,10 @@ func readCatalogFiles(paths []string, stdin io.Reader, prune bool) ([]document.F
 		if err != nil {
 			return nil, err
 		}
-		switch content := bytes.TrimSpace(bytes.TrimPrefix(data, []byte("\uFEFF"))); {
-		case len(content) == 0:
-			return nil, fmt.Errorf("%s is empty, so nothing was applied; check the command or editor that wrote it", name)
-		case prune && !lineWithContent.Match(content): // a generator may have failed after its header
-			return nil, fmt.Errorf("%s has only comments, so nothing was applied; to delete its entries with --prune, remove the file", name)
-		}
 
 		total += len(data)
 		if total > wire.MaxApplyBytes {
-			return nil, wire.FileTooLarge(wire.MaxApplyBytes)
+			return nil, wire.OperatorsLimit.Exceeded()
 		}
 		files = append(files, document.File{Name: name, Data: data})
 	}
@@ -167,7 +163,7 @@ func readCatalogFile(path string, stdin io.Reader) ([]byte, error) {
 			size = info.Size()
 		}
 	}
-	return wire.ReadFile(in, size, wire.MaxApplyBytes)
+	return wire.ReadFile(in, size, wire.OperatorsLimit)
 }
 
 // refusesSeveralFiles reports whether err comes from a node that applies only one file at a time.

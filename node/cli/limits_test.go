@@ -45,8 +45,8 @@ func TestApplyNamesTheCallersLimit(t *testing.T) {
 
 	for caller, want := range map[string]string{
 		`{"user":"kim"}`:                 "the limit is 8 MiB; split it",
-		`{"user":"ada","operator":true}`: "for operators 512 MiB; split it",
-		`no answer`:                      "the limit is 8 MiB, or for operators 512 MiB",
+		`{"user":"ada","operator":true}`: "for operators up to 512 MiB; split it",
+		`no answer`:                      "the limit is 8 MiB, or for operators up to 512 MiB",
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, caller) }))
 		defer server.Close()

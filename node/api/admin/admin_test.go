@@ -474,7 +474,7 @@ func TestLargeFilesAreRefused(t *testing.T) {
 	w := httptest.NewRecorder()
 	newFixture(t).api.Local().ServeHTTP(w, r)
 	assert.Equal(t, http.StatusRequestEntityTooLarge, w.Code, "status; body: %s", w.Body)
-	assert.Contains(t, w.Body.String(), "512 MiB; split it", "body")
+	assert.Contains(t, w.Body.String(), " MiB; split it", "body")
 
 	f := newFixture(t)
 	w = f.as(f.tokenOf("kim"), "POST", "/v1/apply", strings.Repeat("#", wire.MaxOwnersBytes+1))
@@ -483,7 +483,7 @@ func TestLargeFilesAreRefused(t *testing.T) {
 
 	const limit = 2 << 20
 	for _, size := range []int{0, limit, limit + 1} { // unknown to the reader
-		data, err := wire.ReadFile(strings.NewReader(strings.Repeat("x", size)), -1, limit)
+		data, err := wire.ReadFile(strings.NewReader(strings.Repeat("x", size)), -1, wire.Limit{Bytes: limit})
 		if size > limit {
 			assert.Error(t, err, "a file of %d bytes is above the limit", size)
 		} else if assert.NoError(t, err, "a file of %d bytes", size) {

@@ -18,6 +18,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/cluster/catalog/manifest"
+	"github.com/tallygate/tallygate/cluster/lib/memory"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/change"
@@ -28,9 +29,6 @@ import (
 )
 
 const (
-	// maxMistakes is the number of errors of a file that are listed.
-	maxMistakes = 20
-
 	// maxEnded is how many addresses are listed that a change stops serving. The same limit applies to collisions.
 	maxEnded = 100
 
@@ -43,9 +41,8 @@ type ApplyOptions struct {
 	// Request says who applies the file. Apply sets its Orphans, and its Now if that is zero.
 	change.Request
 
-	Name     string // of the file, for messages
-	Data     []byte
-	Files    []document.File // of a catalog in several files, in place of Name and Data
+	Files    []document.File // at least one; a manifest is one file
+	IsFolder bool            // see [document.PlanOptions]
 	Manifest bool            // the file is a gateway manifest instead of a catalog file
 	Owner    string          // default for entries
 	Prune    bool
@@ -93,13 +90,10 @@ func Apply(ctx context.Context, changes change.Service, o ApplyOptions) (*Applie
 	// Parse errors are ignored here. The plan reports them together with the catalog's validation errors, in the
 	// order of the file.
 	var doc *document.Document
-	switch {
-	case o.Manifest:
-		doc, _ = manifest.Parse(o.Name, o.Data, manifest.Options{Owner: o.Owner})
-	case len(o.Files) > 0:
+	if o.Manifest {
+		doc, _ = manifest.Parse(o.Files[0].Name, o.Files[0].Data, manifest.Options{Owner: o.Owner})
+	} else {
 		doc = document.ParseFiles(o.Files...)
-	default:
-		doc, _ = document.Parse(o.Name, o.Data)
 	}
 
 	o.Orphans = effects.NewOrphanSearch(ctx, changes.Reports, o.Actor)
@@ -107,6 +101,7 @@ func Apply(ctx context.Context, changes change.Service, o ApplyOptions) (*Applie
 		Owner: o.Owner, Prune: o.Prune, Actor: o.Actor, Now: o.Now, Owns: o.Owns, Administers: o.Administers, Orphans: o.Orphans,
 		BaseDomain: changes.BaseDomain,
 	}.Prepare(doc)
+	options.IsFolder = o.IsFolder
 
 	for attempt := 0; ; attempt++ {
 		applied, isOutdated, err := o.apply(ctx, &changes, doc, options)
@@ -163,7 +158,7 @@ func (o *ApplyOptions) apply(ctx context.Context, changes *change.Service, doc *
 // prepareError returns the response for an error of [change.Service.PrepareFile].
 func prepareError(err error) error {
 	if problems, ok := errors.AsType[change.InvalidFile](err); ok {
-		return mistakes(problems)
+		return wire.Mistakes(problems)
 	}
 	if refusal, ok := errors.AsType[catalog.Refusal](err); ok {
 		return api.Rejected(refusal)
@@ -234,24 +229,15 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 		return &api.Error{Status: http.StatusBadRequest, Title: "unknown output " + strconv.Quote(output), Message: "use text or json"}
 	}
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(uploadTime)) // if it isn't supported, no deadline is needed
-	limit := int64(wire.MaxApplyBytes)
-	var owns func(owner string) bool // nil if the caller may change the whole catalog
+	var owns func(owner string) bool                                              // nil if the caller may change the whole catalog
 	if !c.Caller.Operator() {
-		limit = wire.MaxOwnersBytes
 		owns = func(owner string) bool {
 			return c.Caller.ManagesPackages(a.opts.Catalog.View(), owner)
 		}
 	}
-	data, err := wire.ReadFile(c.Body, c.ContentLength, limit)
+	files, err := readFiles(c, format, flags["prune"])
 	if err != nil {
 		return err
-	}
-	var files []document.File
-	if format == wire.FilesFormat {
-		if files, err = wire.DecodeFiles(data, c.Header.Get("Content-Type")); err != nil {
-			return err
-		}
-		data = nil // the files are copies
 	}
 	select {
 	case a.applying <- struct{}{}:
@@ -281,7 +267,7 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	}
 
 	applied, err := Apply(c.Context(), *a.opts.Changes(), ApplyOptions{
-		Request: request, Name: q.Get("name"), Data: data, Files: files, Manifest: format == "manifest", Owner: q.Get("owner"),
+		Request: request, Files: files, IsFolder: format == wire.FilesFormat, Manifest: format == "manifest", Owner: q.Get("owner"),
 		Prune: flags["prune"], DryRun: c.DryRun, Users: c.DryRun || mayApplyUsers(c.Caller), Owns: owns,
 		Administers: func(p *catalog.Package) bool {
 			return c.Caller.PackageRole(a.opts.Catalog.View(), p).Includes(catalog.RoleAdmin)
@@ -309,32 +295,31 @@ func (a *API) apply(w http.ResponseWriter, c *api.Call) error {
 	return err
 }
 
+// readFiles returns the files in the body of a request to apply them.
+func readFiles(c *api.Call, format string, prune bool) ([]document.File, error) {
+	data, err := wire.ReadFile(c.Body, c.ContentLength, wire.ApplyLimit(memory.OfMachine().Total, c.Caller.Operator()))
+	if err != nil {
+		return nil, err
+	}
+
+	files := []document.File{{Name: c.URL.Query().Get("name"), Data: data}}
+	switch format {
+	case "manifest":
+		return files, nil
+	case wire.FilesFormat:
+		if files, err = wire.DecodeFiles(data, c.Header.Get("Content-Type")); err != nil {
+			return nil, err
+		}
+	}
+	return files, wire.Screen(files, prune)
+}
+
 // maxWarnTime limits the search for redirect loops.
 const maxWarnTime = time.Second
 
 // shortened limits the ended addresses and the collisions in a list of effects, for the body of a response.
 func shortened(list effects.List) effects.List {
 	return list.Limit(maxEnded, effects.EndedAddress, effects.DeletedInUse, effects.Collision, effects.BrokenDownloads, effects.UntriedDestination)
-}
-
-// mistakes returns an error with the first errors of a file, and the number of the others.
-func mistakes(problems []*document.Problem) error {
-	total := len(problems) + problems[len(problems)-1].More
-	p := &api.Error{Status: http.StatusUnprocessableEntity, Title: strconv.Itoa(total) + " errors in the file"}
-	if total == 1 {
-		p.Title = "an error in the file"
-	}
-	for _, m := range problems[:min(len(problems), maxMistakes)] {
-		p.Errors = append(p.Errors, api.FieldError{
-			File: m.File, Line: m.Line, Column: m.Column, Field: m.Path, Message: m.Message, Fix: m.Fix,
-		})
-	}
-	if more := total - len(p.Errors); more > 0 {
-		p.Errors = append(p.Errors, api.FieldError{
-			Message: fmt.Sprintf("and %d more", more), Fix: fmt.Sprintf("fix these %d, then apply the file again to see the next", len(p.Errors)),
-		})
-	}
-	return p
 }
 
 // export writes the catalog as a file for apply, or as the configuration of another web server. For

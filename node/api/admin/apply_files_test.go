@@ -80,3 +80,17 @@ func TestIncompleteFormsAreRefused(t *testing.T) {
 	}
 	f.expect("POST", "/v1/apply?format="+wire.FilesFormat, goodFile, http.StatusBadRequest, "multipart/form-data")
 }
+
+func TestTheNodeScreensFilesAndNamesOmittedOrganizations(t *testing.T) {
+	f := newFixture(t)
+	const comet = "{organizations: [{name: comet}], packages: [{owner: comet, name: a, type: npm}]}"
+	f.apply(comet, http.StatusOK)
+	f.apply("{organizations: [{name: orbit}], packages: [{owner: orbit, name: b, type: npm}]}", http.StatusOK)
+
+	got := f.applyFiles("comet.yaml", comet, "generated.yaml", "\xFF\xFE")
+	assert.Equal(t, http.StatusUnprocessableEntity, got.Code, "status; body: %s", got.Body)
+	assert.Contains(t, got.Body.String(), "the file is empty")
+
+	got = f.applyFiles("comet.yaml", comet)
+	assert.Contains(t, got.Body.String(), "their packages stay: orbit;")
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/node/api"
 	"github.com/tallygate/tallygate/node/api/wire"
 	"github.com/tallygate/tallygate/node/change"
@@ -45,8 +46,8 @@ func TestApplyIsRetriedIfTheNodeIsBehind(t *testing.T) {
 	leader := local{catalog.NewStore()}
 	apply := func(c change.Catalog, website string) error {
 		_, err := Apply(t.Context(), changesOf(c), ApplyOptions{
-			Name: "c.yaml", Actor: catalog.Actor{Kind: "local", Operator: true},
-			Data: []byte(`{organizations: [{name: acme}], packages: [{owner: acme, name: p, type: npm, website: "` + website + `"}]}`),
+			Actor: catalog.Actor{Kind: "local", Operator: true},
+			Files: oneFile(`{organizations: [{name: acme}], packages: [{owner: acme, name: p, type: npm, website: "` + website + `"}]}`),
 		})
 		return err
 	}
@@ -61,11 +62,15 @@ func TestApplyIsRetriedIfTheNodeIsBehind(t *testing.T) {
 	}
 }
 
+func oneFile(content string) []document.File {
+	return []document.File{{Name: "c.yaml", Data: []byte(content)}}
+}
+
 func TestRoutesWithTheSamePathAreOnlyAllowedInManifests(t *testing.T) {
 	apply := func(data string, manifest bool) error {
 		_, err := Apply(t.Context(), changesOf(local{catalog.NewStore()}), ApplyOptions{
-			Name: "c.yaml", Owner: "acme", Manifest: manifest,
-			Actor: catalog.Actor{Kind: "local", Operator: true}, Data: []byte(data),
+			Owner: "acme", Manifest: manifest,
+			Actor: catalog.Actor{Kind: "local", Operator: true}, Files: oneFile(data),
 		})
 		return err
 	}
@@ -184,7 +189,7 @@ func TestApplyGivesUpIfOthersKeepChangingTheCatalog(t *testing.T) {
 			fmt.Fprintf(&file, "  - {name: p%d}\n", i)
 		}
 		c := &contested{local: local{catalog.NewStore()}, accepts: tt.accepts}
-		_, err := Apply(t.Context(), changesOf(c), ApplyOptions{Actor: catalog.Actor{Kind: "local", Operator: true}, Data: []byte(file.String())})
+		_, err := Apply(t.Context(), changesOf(c), ApplyOptions{Actor: catalog.Actor{Kind: "local", Operator: true}, Files: oneFile(file.String())})
 		assert.Error(t, err, "with %d accepted commands", tt.accepts)
 		assert.Equal(t, tt.want, c.sizes, "with %d accepted commands: operations in each proposed command", tt.accepts)
 

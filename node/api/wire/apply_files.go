@@ -8,6 +8,7 @@ import (
 	"mime"
 	"mime/multipart"
 	"net/http"
+	"slices"
 
 	"github.com/tallygate/tallygate/cluster/catalog/document"
 	"github.com/tallygate/tallygate/node/api"
@@ -53,6 +54,7 @@ func decodeFiles(body []byte, contentType string) ([]document.File, error) {
 	}
 
 	var files []document.File
+	contents := bytes.NewBuffer(make([]byte, 0, len(body)+bytes.MinRead)) // of all files, so that it never grows
 	parts := multipart.NewReader(bytes.NewReader(body), boundary)
 	for {
 		part, err := parts.NextPart()
@@ -69,9 +71,11 @@ func decodeFiles(body []byte, contentType string) ([]document.File, error) {
 		if file.Name == "" {
 			return nil, fmt.Errorf("the part %q is not a file; put parameters into the query", part.FormName())
 		}
-		if file.Data, err = io.ReadAll(part); err != nil {
+		start := contents.Len()
+		if _, err := contents.ReadFrom(part); err != nil {
 			return nil, err
 		}
+		file.Data = slices.Clip(contents.Bytes()[start:])
 		files = append(files, file)
 	}
 
