@@ -12,6 +12,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/alecthomas/kong"
 	mangokong "github.com/alecthomas/mango-kong"
@@ -144,6 +146,9 @@ func (*completionCommand) Help() string {
 type environment struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
+
+	// stopsItself is set by a command that reads no more input, and may need longer than cleanupTime to stop without harm.
+	stopsItself atomic.Bool
 }
 
 // usageError reports invalid arguments or flags.
@@ -179,8 +184,35 @@ func newParser(ctx context.Context, g *grammar, file *config.File, env *environm
 
 // Main runs one command and returns the process's exit code.
 func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	stdout, stderr = &textStream{to: stdout}, &textStream{to: stderr}
-	env := &environment{stdin: stdin, stdout: stdout, stderr: stderr}
+	env := &environment{stdin: stdin, stdout: &textStream{to: stdout}, stderr: &textStream{to: stderr}}
+	exit := make(chan int, 1)
+	go func() { exit <- runCommandLine(ctx, args, env) }()
+
+	select {
+	case code := <-exit:
+		return code
+	case <-ctx.Done():
+	}
+
+	// Reading a pipe or a terminal can't be interrupted, and any file that a command reads may be one.
+	select {
+	case code := <-exit:
+		return code
+	case <-time.After(cleanupTime):
+	}
+	if env.stopsItself.Load() {
+		return <-exit
+	}
+	fmt.Fprintln(stderr, "tallygate: interrupted")
+	return exitRefused
+}
+
+// cleanupTime is how long a command may go on after its context has ended, such as to remove an unfinished file.
+const cleanupTime = 3 * time.Second
+
+// runCommandLine parses the arguments, runs their command, and returns the exit code.
+func runCommandLine(ctx context.Context, args []string, env *environment) int {
+	stderr := env.stderr
 	config.TidyEnvironment()
 	var g grammar
 	exited := -1

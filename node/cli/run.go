@@ -33,6 +33,7 @@ func (c *runCommand) Run(ctx context.Context, parsed *kong.Context, env *environ
 	}
 	settings.Warnings = append(settings.Warnings, mistyped...)
 
+	env.stopsItself.Store(true)
 	memory.LimitHeap()
 	logger := node.NewLogger(settings, env.stderr)
 	defer surviveSignals(logger)()
