@@ -103,6 +103,8 @@ type Loss struct {
 	// Files are the paths of month files that may hold the only copy of some events. They include damaged files, and all files of
 	// a month in which the other store's totals won because rows were missing.
 	Files []string
+	// LacksFiles reports whether any month file was missing, even if the other store seems to have its events.
+	LacksFiles bool
 }
 
 // GivenUp returns the events that were in the missing month files of o.Dir, and that the store in the directory "other" still
@@ -120,7 +122,7 @@ func GivenUp(ctx context.Context, o Options, other string) (loss Loss, err error
 		return loss, err
 	}
 
-	loss.Events = map[string]int64{}
+	loss.Events, loss.LacksFiles = map[string]int64{}, true
 	isReplaced, lostToTotals := map[ownerMonth]bool{}, map[int64]bool{}
 	o.Dir = other
 	err = withStore(ctx, o, func(s *Store) error {

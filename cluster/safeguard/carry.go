@@ -21,6 +21,55 @@ func appendInUse[V Value](values []Value, view *catalog.View, sealer Sealer) []V
 	return append(values, stored.Value)
 }
 
+// Continued returns a restored catalog whose settings are in use or paused as in the catalog that it replaces. ok is false if the
+// two have different settings. The sealer only needs to open the restored catalog's data keys.
+func Continued(restored, replaced *catalog.View, sealer Sealer, cluster string) (_ *catalog.View, ok bool, err error) {
+	c := continuation{restored: restored, replaced: replaced, sealer: sealer}
+	if !continues[Archive](&c) || !continues[Mail](&c) || !continues[Heartbeat](&c) {
+		return nil, false, nil
+	}
+
+	restored, err = Carry(restored, sealer, cluster, c.inUse)
+	return restored, err == nil, err
+}
+
+// continuation collects the values that a restored catalog takes over.
+type continuation struct {
+	restored, replaced *catalog.View
+	sealer             Sealer
+	inUse              []Value
+}
+
+// continues reports whether both catalogs have the same value for a setting, or none. It doesn't matter which node writes the archive.
+func continues[V Value](c *continuation) bool {
+	var none V
+	kind := none.Kind()
+	secret, replacedSecret := kind.Secret(c.restored), kind.Secret(c.replaced)
+	if secret == nil || replacedSecret == nil {
+		return secret == replacedSecret
+	}
+
+	own, err := open[V](c.restored, c.sealer, secret)
+	replaced, replacedErr := open[V](c.restored, c.sealer, replacedSecret)
+	if err != nil || replacedErr != nil || withoutNode(own.Value) != withoutNode(replaced.Value) {
+		return false
+	}
+
+	// A restored catalog has no cluster until its node starts.
+	if id := clusterID(c.replaced); id == "" || id == replaced.Cluster {
+		c.inUse = append(c.inUse, replaced.Value)
+	}
+	return true
+}
+
+func withoutNode(value Value) Value {
+	if archive, ok := value.(Archive); ok {
+		archive.Node = ""
+		return archive
+	}
+	return value
+}
+
 // Resumed returns a restored catalog in which no setting is paused. The node with the ID writer writes the archive.
 func Resumed(restored *catalog.View, sealer Sealer, cluster, writer string) (*catalog.View, error) {
 	values := pausedValues(restored, sealer)

@@ -1,7 +1,7 @@
 // Package safeguard stores the settings that keep an unattended cluster safe: its mail server, its archive and its heartbeat.
 // Each is one sealed secret of the catalog. Other packages check and use their values.
 //
-// A restored cluster is paused ([catalog.Setup.Paused]), so that a trial restore neither sends messages, nor writes to the archive or
+// A restored cluster that may be a copy is paused ([catalog.Setup.Paused]), so that it neither sends messages, nor writes to the archive or
 // the export, nor tells the monitor that the original is alive. A setting also carries the ID of its cluster, and is paused in any
 // other one. That is how 0.9.0 paused it, and how a recovery pauses only the archive.
 package safeguard

@@ -32,23 +32,32 @@ type content[V Value] struct {
 
 // Load returns a catalog's setting, or nil if it has none. It fails if the secret can't be decrypted.
 func Load[V Value](view *catalog.View, sealer Sealer) (*Setting[V], error) {
-	var stored content[V]
-	kind := stored.Value.Kind()
-	secret := kind.Secret(view)
+	var none V
+	secret := none.Kind().Secret(view)
 	if secret == nil {
 		return nil, nil
 	}
 
-	plain, err := sealer.Open(view, secret.Name, secret.Sealed)
+	stored, err := open[V](view, sealer, secret)
 	if err != nil {
-		return nil, fmt.Errorf("decrypt the %s setting: %w", kind, err)
-	}
-	if err := json.Unmarshal(plain, &stored); err != nil {
-		return nil, fmt.Errorf("decode the %s setting: %w", kind, err)
+		return nil, err
 	}
 
 	isForeign := stored.Cluster != clusterID(view)
 	return &Setting[V]{Value: stored.Value, Paused: isForeign || view.Setup().Paused, isForeign: isForeign}, nil
+}
+
+// open decrypts the secret of a setting with a data key of the view.
+func open[V Value](view *catalog.View, sealer Sealer, secret *catalog.Secret) (stored content[V], err error) {
+	kind := stored.Value.Kind()
+	plain, err := sealer.Open(view, secret.Name, secret.Sealed)
+	if err != nil {
+		return stored, fmt.Errorf("decrypt the %s setting: %w", kind, err)
+	}
+	if err := json.Unmarshal(plain, &stored); err != nil {
+		return stored, fmt.Errorf("decode the %s setting: %w", kind, err)
+	}
+	return stored, nil
 }
 
 // Save returns the operation that stores a value for the catalog's cluster. The operation fails if the setting has changed

@@ -19,10 +19,10 @@ type restoreCommand struct {
 	Backup           string `arg:"" predictor:"file" help:"Backup file, - for standard input, or the directory or URL of an archive."`
 	DataDir          string `name:"data-dir" default:"${data}" help:"Data directory for the first node of the new cluster." placeholder:"DIR"`
 	DryRun           bool   `env:"-" help:"Read the whole backup and say what it has. Change nothing."`
-	Replace          bool   `env:"-" xor:"catalog" help:"Replace the catalog in the data directory, and merge its events with the backup's. What was withdrawn, revoked, disabled or removed after the backup stays so. The old catalog and keys are moved to replaced-TIME there."`
+	Replace          bool   `env:"-" xor:"catalog" help:"Replace the catalog in the data directory, and merge its events with the backup's. What was withdrawn, revoked, closed, disabled or removed after the backup stays so. The old catalog and keys are moved to replaced-TIME there."`
 	StatisticsOnly   bool   `env:"-" xor:"catalog" help:"Keep the catalog in the data directory, and only merge its events with the backup's."`
-	DiscardDecisions bool   `env:"-" help:"With --replace, also undo the later withdrawals, revocations and removals of people. Use it if a thief has made them."`
-	Resume           bool   `env:"-" help:"Let the node send messages and write the archive and the export as soon as it starts. Without it, the node is a paused copy until you run tallygate safeguards resume."`
+	DiscardDecisions bool   `env:"-" help:"With --replace, also undo the later withdrawals, revocations, closed settings and removals of people. Use it if a thief has made them."`
+	Resume           bool   `env:"-" help:"Let the node send messages and write the archive and the export as soon as it starts. Without it, the node is a paused copy until you run tallygate safeguards resume, unless you restore the only server in place."`
 	SkipDamaged      bool   `env:"-" help:"Restore an archive without its damaged or missing files."`
 	OldKeyFile       string `name:"old-key-file" env:"-" help:"cluster.key of the original cluster, for a backup without a passphrase." placeholder:"FILE"`
 

@@ -49,7 +49,12 @@ func (c *restoreCommand) Run(ctx context.Context, env *environment) error {
 		Credentials:      c.ArchiveCredentials,
 		StatisticsOnly:   c.StatisticsOnly,
 		SkipDamaged:      c.SkipDamaged,
-		Progress:         steps.show,
+	}
+
+	// Once the backup is open, a restore notices an interruption itself, and removes its files.
+	source.Progress = func(step string, done, total int64, inBytes bool) {
+		env.stopsItself.Store(true)
+		steps.show(step, done, total, inBytes)
 	}
 
 	if c.DryRun {
@@ -209,12 +214,15 @@ func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
 	default:
 		note("changes after %s are undone: withdraw versions, revoke tokens and disable users again if you did so since then", made)
 	}
-	if !c.Resume {
-		note("the node is a paused copy: it sends no messages, and writes no archive and no export. " +
-			"If it replaces the original, start it, and run `tallygate safeguards resume`")
+	switch {
+	case r.Paused != "":
+		note("the node is a paused copy, because %s: it sends no messages, and writes no archive and no export. "+
+			"If it replaces the original, start it, and run `tallygate safeguards resume`", r.Paused)
+	case !c.Resume:
+		note("the node is not paused, because it was the only server: its messages, archive and export continue when you start it")
 	}
 	if r.ArchiveToMerge != "" {
-		note("the archive may have later events. Add them before you start the node, or it reports archive-unmerged once you resume. "+
+		note("the archive may have later events. Add them before you start the node, or it reports archive-unmerged. "+
 			"Put the bucket's keys in an AWS credentials file named credentials, and run:\n  %s",
 			safeguard.MergeCommand(r.ArchiveToMerge, absolutePath(c.DataDir)))
 	}

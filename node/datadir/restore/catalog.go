@@ -19,20 +19,64 @@ func (r *run) onCatalog(view *catalog.View, sealer *keys.Sealer, nodeID string) 
 	}
 
 	stored, _ := safeguard.Load[safeguard.Archive](view, sealer) // the node itself reports a setting that can't be decrypted
-	if stored != nil && r.backup.archive == nil {
-		r.result.ArchiveToMerge = stored.Value.URL
-	}
-
 	if r.later != nil {
 		view, r.result.Decisions = keepDecisions(view, r.later, time.Now())
 	}
-	if r.Resume {
-		view, err = safeguard.Resumed(view, sealer, sealer.ClusterID(), nodeID)
+
+	view, err = r.pauseIfCopy(view, sealer, nodeID)
+	if stored != nil && r.backup.archive == nil && !r.continuesDatabase() {
+		r.result.ArchiveToMerge = stored.Value.URL
+	}
+	return view, err
+}
+
+// pauseIfCopy returns the restored catalog as a paused copy, unless it takes the place of the only server or the operator resumes it.
+func (r *run) pauseIfCopy(view *catalog.View, sealer *keys.Sealer, nodeID string) (*catalog.View, error) {
+	reason := whyCopy(r.restoredCatalog(), r.former, nodeID)
+	if r.formerIsDamaged {
+		reason = "the catalog in the data directory is damaged"
+	}
+	if reason == "" {
+		continued, ok, err := safeguard.Continued(view, r.former, sealer, sealer.ClusterID())
 		if err != nil {
 			return nil, err
 		}
+		if ok {
+			view, r.isOnlyServer = continued, true
+		} else {
+			reason = "the safeguards in the data directory differ from the backup's"
+		}
 	}
-	return withPause(view, !r.Resume)
+	if !r.Resume {
+		r.result.Paused = reason
+		return withPause(view, reason != "")
+	}
+
+	view, err := safeguard.Resumed(view, sealer, sealer.ClusterID(), nodeID)
+	if err != nil {
+		return nil, err
+	}
+	return withPause(view, false)
+}
+
+// whyCopy returns why a node whose former catalog is replaced by a backup's may be a copy of a server that still runs. It returns ""
+// if the node was the only server.
+func whyCopy(backup, former *catalog.View, nodeID string) string {
+	switch {
+	case former.Version() == 0:
+		return "the data directory had no catalog"
+	case !former.DescendsFrom(backup):
+		return "the catalog in the data directory is no later state of the backup's"
+	case former.Setup().Paused:
+		return "the node was paused already"
+	}
+
+	for node := range former.Nodes() {
+		if node.State == catalog.NodeMember && node.ID != nodeID {
+			return "the cluster had other members"
+		}
+	}
+	return ""
 }
 
 // pauseNewCluster pauses the cluster that a node will create after the restore of an archive that has no catalog.

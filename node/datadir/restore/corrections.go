@@ -18,6 +18,7 @@ import (
 func (r *run) readFormerCatalog() {
 	var err error
 	r.former, err = cluster.StoredCatalog(r.Dir)
+	r.formerIsDamaged = err != nil
 
 	switch {
 	case !r.replacesCatalog():

@@ -36,8 +36,8 @@ type Target struct {
 	Replace bool  // replace an existing catalog; see [cluster.RestoreOptions]
 	Memory  int64 // memory limit for restoring the statistics, in bytes; zero: the store's default
 
-	DiscardDecisions bool // also undo what was withdrawn, revoked, disabled or removed after the backup
-	Resume           bool // don't pause the restored cluster; see [catalog.Setup.Paused]
+	DiscardDecisions bool // also undo what was withdrawn, revoked, closed, disabled or removed after the backup
+	Resume           bool // don't pause the restored cluster, even if it may be a copy
 }
 
 // Result describes a finished restore.
@@ -54,6 +54,9 @@ type Result struct {
 	Merged      bool     // the directory's earlier statistics were merged in
 	SetAside    string   // the folder to which an unreadable database was moved, or ""
 	HasCatalog  bool     // the directory has a catalog, from the backup or from before
+
+	// Paused says why the restored cluster is a paused copy, or is empty if it isn't; see [catalog.Setup.Paused].
+	Paused string
 
 	Retention *time.Duration // the retention saved in the directory; zero: forever; nil: unknown
 
@@ -150,19 +153,28 @@ type run struct {
 	lostVoter string
 	adapt     func(*catalog.View, *keys.Sealer) (*catalog.View, error)
 
-	former        *catalog.View    // the data directory's catalog before the restore
-	later         *catalog.View    // the catalog whose decisions are kept; may be nil
-	pairs         []pair           // packages whose histories are joined
-	spoolIsStaged bool             // the staged store contains all events of the spool
-	gaps          []ingest.Gap     // gaps found while reading the spool
-	staged        string           // directory of the store that replaces the one in storeDir; empty: none
-	positions     []store.Position // the backup's stream positions; set only if the store in storeDir has gaps
-	unreadable    bool             // the store in storeDir can't be read
-	damaged       []string         // damaged month files to set aside; see [store.Loss]
-	result        Result
+	former          *catalog.View    // the data directory's catalog before the restore
+	formerIsDamaged bool             // former is only the part that could be read
+	later           *catalog.View    // the catalog whose decisions are kept; may be nil
+	pairs           []pair           // packages whose histories are joined
+	spoolIsStaged   bool             // the staged store contains all events of the spool
+	gaps            []ingest.Gap     // gaps found while reading the spool
+	staged          string           // directory of the store that replaces the one in storeDir; empty: none
+	positions       []store.Position // the backup's stream positions; set only if the store in storeDir has gaps
+	storeIsWhole    bool             // the store in storeDir lacks no month file, and the restore keeps all its events
+	isOnlyServer    bool             // the restored catalog takes the place of one that ran on this node alone, and wasn't paused
+	unreadable      bool             // the store in storeDir can't be read
+	damaged         []string         // damaged month files to set aside; see [store.Loss]
+	result          Result
 }
 
 func (r *run) replacesCatalog() bool { return r.backup.Catalog != nil && !r.backup.StatisticsOnly }
+
+// continuesDatabase reports whether the restored store has all that the node has archived, so that it may replace those files. If the
+// node itself was behind its archive, it notices that when it starts.
+func (r *run) continuesDatabase() bool {
+	return r.isOnlyServer && r.storeIsWhole && r.backup.archive == nil
+}
 
 // storeIn returns the options for the store in a directory.
 func (r *run) storeIn(dir string) store.Options {
@@ -207,6 +219,7 @@ func (r *run) restore(ctx context.Context) (err error) {
 			return err
 		}
 	case hasStore && withCatalog:
+		r.storeIsWhole = true
 		r.checkKeptStore(ctx)
 	}
 
@@ -273,7 +286,7 @@ func (r *run) stageStatistics(ctx context.Context, erasing *catalog.View) (err e
 		if err != nil {
 			return fmt.Errorf("compare the backup with missing month files: %w", err)
 		}
-		r.result.GivenUp, r.damaged = loss.Events, loss.Files
+		r.result.GivenUp, r.damaged, r.storeIsWhole = loss.Events, loss.Files, !loss.LacksFiles
 	}
 
 	if err := r.joinHistories(ctx); err != nil {
@@ -391,8 +404,10 @@ func (r *run) installStatistics() (err error) {
 	}
 
 	// The archive may contain events that are newer than the backup. With a new database ID, the node won't overwrite their files.
-	if succession.Database, err = archive.NewDatabaseID(r.storeDir); err != nil {
-		return err
+	if !r.continuesDatabase() {
+		if succession.Database, err = archive.NewDatabaseID(r.storeDir); err != nil {
+			return err
+		}
 	}
 	if err := store.Install(r.staged, r.storeDir); err != nil {
 		return err

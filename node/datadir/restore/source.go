@@ -137,6 +137,9 @@ func (b *opened) openFile(ctx context.Context) error {
 			size = info.Size()
 		}
 	}
+	if size < 0 {
+		from = interruptible(ctx, from)
+	}
 	in := bufio.NewReader(&watchedReader{ctx: ctx, from: from, report: func(done int64) { b.Progress("reading", done, size, true) }})
 
 	if !backup.IsFull(in) {
@@ -254,4 +257,15 @@ func (r *watchedReader) Read(b []byte) (int, error) {
 	r.done += int64(n)
 	r.report(r.done)
 	return n, err
+}
+
+// interruptible returns a reader of a pipe whose Read returns when ctx ends, even if the pipe is silent.
+func interruptible(ctx context.Context, pipe io.Reader) io.Reader {
+	r, w := io.Pipe()
+	context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
+	go func() {
+		_, err := io.Copy(w, pipe)
+		w.CloseWithError(err)
+	}()
+	return r
 }

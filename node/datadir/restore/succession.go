@@ -15,7 +15,7 @@ func (r *run) succession() archive.Succession {
 	s.Nodes = union(s.Nodes, added.Nodes)
 	s.Merged = union(s.Merged, added.Merged)
 
-	if r.staged != "" {
+	if r.staged != "" && !r.continuesDatabase() {
 		s.Files, s.LeftOut = added.Files, added.LeftOut
 	}
 	return s
