@@ -82,7 +82,10 @@ func (f FieldError) String() string {
 	if f.Field != "" {
 		s = f.Field + ": " + s
 	}
-	if f.File != "" {
+	switch {
+	case f.File != "" && f.Line == 0: // the error is about the whole file
+		s = f.File + ": " + s
+	case f.File != "":
 		s = fmt.Sprintf("%s:%d:%d: %s", f.File, f.Line, f.Column, s)
 	}
 	return s

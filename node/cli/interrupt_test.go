@@ -12,7 +12,7 @@ import (
 )
 
 func TestCommandsThatWaitForInputEndWhenInterrupted(t *testing.T) {
-	for _, command := range []string{"apply -f -", "sql -", "user password kim", "create package -f -", "restore -"} {
+	for _, command := range []string{"apply -f -", "sql -", "user password kim --password-stdin", "create package -f -", "restore -"} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, interrupt := context.WithCancel(t.Context())
 			stdin, generator := io.Pipe()

@@ -88,8 +88,8 @@ func TestRequestsOfCommands(t *testing.T) {
 
 		{args: "apply -f -", stdin: "a: b", requests: "POST /v1/apply?dry_run=false&format=catalog&name=stdin&owner=&prune=false a: b"},
 		{args: "apply -f - --dry-run --owner acme --format manifest", stdin: "a: b", requests: "POST /v1/apply?dry_run=true&format=manifest&name=stdin&owner=acme&prune=false a: b", output: "dry run: nothing was applied"},
-		{args: "apply -f -", output: "stdin is empty", code: exitRefused},
-		{args: "apply -f - --prune", stdin: "\uFEFF \r\n\t", output: "stdin is empty", code: exitRefused},
+		{args: "apply -f -", output: "stdin: the file is empty", code: exitRefused},
+		{args: "apply -f - --prune", stdin: "\uFEFF \r\n\t", output: "stdin: the file is empty", code: exitRefused},
 		{args: "apply -f - --prune", stdin: "a: b", answer: `{"title":"refused","errors":[{"message":"no"}]}`, requests: "POST /v1/apply?dry_run=false&format=catalog&name=stdin&owner=&prune=true a: b", output: "nothing was applied", code: exitRefused},
 		{args: "export --format nginx", requests: "GET /v1/export?format=nginx"},
 		{args: "explain a.test --method HEAD --client CN", requests: "GET /v1/explain?client=CN&format=text&method=HEAD&url=a.test"},
