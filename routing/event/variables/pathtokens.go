@@ -10,8 +10,8 @@ import (
 // of a document or a commit, so it counts as a secret only right below a folder that is named for such a purpose.
 
 const (
-	minPathToken = 16 // bytes
-	tokenDepth   = 2  // folders between the purpose and the secret, as in /reset/USER/SECRET
+	minRandomBytes = 16
+	tokenDepth     = 2 // folders between the purpose and the secret, as in /reset/USER/SECRET
 )
 
 var (
@@ -20,16 +20,23 @@ var (
 	// isMixed reports whether a text mixes digits and letters, or the cases of letters, as plain words and dates don't.
 	isMixed = regexp.MustCompile(`[0-9][A-Za-z]|[A-Za-z][0-9]|[a-z][A-Z]{2}`).MatchString
 
-	// isTerm matches the mixed words of our field: ec2, k8s, 2fa, v1beta1, X509, OAuth2 and gRPC.
-	isTerm = regexp.MustCompile(`^(?:(?:[A-Z]?[a-z]{0,10}|[A-Z]{1,6})\d{1,4}(?:[a-z]{1,6}\d?|[A-Z]{1,2})?|[A-Z]{0,2}[a-z]{1,8}[A-Z]{0,4}\d?)$`).MatchString
+	// isTerm matches the mixed words of our field.
+	isTerm = regexp.MustCompile(`^(?:` + strings.Join([]string{
+		`(?:[A-Z]?[a-z]{1,10}|[A-Z]{1,6})\d{1,5}`,    // ec2, Auth0, X509, ed25519
+		`(?:[a-z]?|[a-z]{3,10})\d{1,3}[a-z]{1,6}\d?`, // 2fa, k8s, v1beta1, sha256sum
+		`\d[A-Z]{1,2}`,                          // 2FA
+		`[A-Z]{0,2}[a-z]{1,8}[A-Z]{0,4}\d{0,2}`, // OAuth2, gRPC, iOS17
+	}, "|") + `)$`).MatchString
 
-	hasWord = regexp.MustCompile(`(?:^|[-_.])(?:[a-z]{3,}|[A-Z][a-z]{3,}|[a-z]{4,}\d+)(?:$|[-_.])`).MatchString
-	hasUUID = regexp.MustCompile(`[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`).MatchString
+	// isWord matches a plain word, perhaps with a number. Random parts often look like terms, but rarely like this.
+	isWord = regexp.MustCompile(`^(?:[a-z]{3,}\d*|[A-Z][a-z]{3,})$`).MatchString
+
+	isPreset = regexp.MustCompile(`(?:^|[-_])(?i:preset)|Preset`).MatchString
+	hasUUID  = regexp.MustCompile(`[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`).MatchString
 )
 
-func isForSecrets(folder string) bool {
-	return namesPurpose(folder) && namesPurpose(strings.ReplaceAll(strings.ToLower(folder), "preset", ""))
-}
+// isForSecrets reports whether a folder is named for links with secrets. "Presets" only happens to contain "reset".
+func isForSecrets(folder string) bool { return namesPurpose(folder) && !isPreset(folder) }
 
 // looksRandom reports whether the name of a folder or a file is something else than words, as deploy-to-aws-ec2 is.
 func looksRandom(name string) bool {
@@ -39,7 +46,7 @@ func looksRandom(name string) bool {
 
 	parts := strings.FieldsFunc(name, func(r rune) bool { return r == '-' || r == '_' || r == '.' })
 	isRandom := func(part string) bool { return isMixed(part) && !isTerm(part) }
-	return len(parts) == 1 || hasUUID(name) || !hasWord(name) || slices.ContainsFunc(parts, isRandom)
+	return len(parts) == 1 || hasUUID(name) || !slices.ContainsFunc(parts, isWord) || slices.ContainsFunc(parts, isRandom)
 }
 
 // withoutPathTokens replaces each secret in the path of a URL with {token}. That includes a route after the #.
@@ -51,7 +58,7 @@ func withoutPathTokens(address string) string {
 			name = part[:end]
 		}
 
-		if len(name) >= minPathToken && slices.ContainsFunc(folders[:], isForSecrets) && looksRandom(name) {
+		if len(name) >= minRandomBytes && slices.ContainsFunc(folders[:], isForSecrets) && looksRandom(name) {
 			address = strings.ReplaceAll(address, name, "{token}")
 		}
 		copy(folders[:], folders[1:])

@@ -17,15 +17,17 @@ func TestPagesLoseTheSecretsInTheirPaths(t *testing.T) {
 		"https://app.example/accounts/reset/MQ/c3k9qz-5f0e1d2c3b4a59687766554433/": "https://app.example/accounts/reset/MQ/{token}/",
 		"https://app.example/Password-Resets/zKcWQ_aXrtPLmnoeUIbv/edit?lang=de":    "https://app.example/Password-Resets/{token}/edit?lang=de",
 		"https://app.example/invitations/0f3c9a52-7b1e-4d60-a8c4-2e5b7d9f1a36?p=2": "https://app.example/invitations/{token}?p=2",
+		"https://app.example/appreset/abcd-efg2-hj4k-mn7p":                         "https://app.example/appreset/{token}",
 
-		"https://app.example/docs/password-rules/top-10-tips-for-2027": "",
-		"https://app.example/docs/presets/deploy-to-aws-ec2":           "",
-		"https://app.example/docs/presets/Zx81kQ0pLm4Tt7YvB2":          "",
-		"https://app.example/docs/login/oauth2-with-auth0-on-k8s.html": "",
-		"https://app.example/docs/login/Using_OAuth2_and_2FA":          "",
-		"https://app.example/api/tokens/CreateAccessToken":             "",
-		"https://login.example/posts/Zx81kQ0pLm4Tt7YvB2":               "",
-		"https://git.example/acme/rocket/commit/5f0e1d2c3b4a59687766":  "",
+		"https://app.example/docs/verify/ed25519-and-sha256sum-on-iOS17": "",
+		"https://app.example/docs/password-rules/top-10-tips-for-2027":   "",
+		"https://app.example/docs/presets/deploy-to-aws-ec2":             "",
+		"https://app.example/docs/presets/Zx81kQ0pLm4Tt7YvB2":            "",
+		"https://app.example/docs/login/oauth2-with-auth0-on-k8s.html":   "",
+		"https://app.example/docs/login/Using_OAuth2_and_2FA":            "",
+		"https://app.example/api/tokens/CreateAccessToken":               "",
+		"https://login.example/posts/Zx81kQ0pLm4Tt7YvB2":                 "",
+		"https://git.example/acme/rocket/commit/5f0e1d2c3b4a59687766":    "",
 	} {
 		want = cmp.Or(want, address)
 		for name, clean := range map[string]func(string) string{"referrer": Referer, "page": SentPage} {

@@ -13,10 +13,14 @@ import (
 func IsSecret(name, value string) bool {
 	n := readSecretName(name)
 	switch {
-	case n.noun == noSecret, settingValue.MatchString(value):
+	case n.noun == noSecret, isSetting(value):
 		return false
-	case n.noun == plural, n.noun == countable && n.counts:
-		return !number.MatchString(value)
+	case n.noun == mentioned:
+		return len(value) >= minRandomBytes && !strings.ContainsAny(value, " /") && looksRandom(value)
+	case n.noun == plural:
+		return !n.isMeasured && !isAmount(value)
+	case n.noun == countable:
+		return !isShare(value) && !(n.isMeasured && isMeasurement(value))
 	}
 	return true
 }
@@ -25,30 +29,118 @@ func IsSecret(name, value string) bool {
 func NamesSecret(name string) bool { return readSecretName(name).noun != noSecret }
 
 var (
-	// settingValue matches the values of has_password=true, pass=412 and cost_per_token=0.02.
-	settingValue = regexp.MustCompile(`^(?i:\d{0,3}|\d+\.\d+(?:e-?\d+)?|\de-\d+|true|false|yes|no|on|off|ok|none|null)$`)
-	number       = regexp.MustCompile(`^-?\d+$`)
+	// isSetting matches flags, small numbers and versions, as in has_password=true, pass=412 and dependencies.pyjwt=2.9.0.
+	isSetting = regexp.MustCompile(`^(?i:true|false|yes|no|y|n|on|off|ok|none|null|enabled|disabled|auto|default|set|unset|` +
+		`\d{0,3}|[v^~]?\d{1,4}\.\d{1,3}\.\d{1,3})$`).MatchString
+
+	isAmount      = regexp.MustCompile(`^-?[\d.]+$`).MatchString
+	isShare       = regexp.MustCompile(`^\d{1,3}\.\d+$`).MatchString
+	isMeasurement = regexp.MustCompile(`^\d{1,6}(?:\.\d+)?(?:e-\d+)?$`).MatchString
 )
 
-// noun is the kind of secret that a name stands for.
+// noun says what a name's noun makes of its value.
 type noun int
 
 const (
 	noSecret  noun = iota
+	mentioned      // a secret's noun comes before other words, as in token_type and api_key_openai, so only a random value is one
 	secret         // such as password
-	countable      // also something that programs count, such as a test's pass
+	countable      // a secret, or something that programs count, such as a test's pass
 	plural         // a list of secrets, or their number
 )
 
-// nouns are secrets at the end of a name, in lower case and without separators. So they also end names such as ghtoken and apiKey. A key
-// needs a word that says which one, because programs also report harmless values under key and primary_key.
-var nouns = map[noun][]string{
-	secret: strings.Fields("password passwords passwd passphrase passcode passwort passwordhash pswd pwd dbpass userpass secret credential authorization bearer jwt " +
+// nouns are in lower case and without separators, so they also end names such as ghtoken and apiKey. A key needs a word that says
+// which one, because programs also report harmless values under key and primary_key.
+var nouns = map[noun]string{
+	secret: "password passwords passwd passphrase passcode passwort pswd pwd secret credential authorization bearer jwt " +
 		"tokenauth phpsessid jsessionid accesskeyid amzsignature googsignature hubsignature " +
 		"apikey accesskey secretkey privatekey licensekey licencekey resetkey masterkey adminkey authkey appkey accountkey " +
-		"signingkey encryptionkey subscriptionkey sshkey deploykey"),
-	countable: {"token"},
-	plural:    strings.Fields("secrets credentials tokens apikeys"),
+		"signingkey encryptionkey subscriptionkey sshkey deploykey",
+	countable: "token pass",
+	plural:    "secrets credentials tokens apikeys privatekeys",
+}
+
+var (
+	// lookalikes are words that only happen to end with a noun.
+	lookalikes = setOf("bypass compass encompass surpass trespass overpass underpass lowpass highpass bandpass multipass renderpass")
+
+	// repetitions may follow a noun, as in password_confirmation, and leave the value a secret.
+	repetitions = []string{"confirmation", "confirm", "repeat", "hash", "value", "old", "new"}
+
+	// measuring are words with which a number is a count or a measurement, as in tests.pass and time_to_first_token.
+	measuring = setOf("test tests spec specs check checks case cases suite suites result results summary stats " +
+		"count total num max min per first time usage input output prompt")
+
+	// attributes are the members of a secret that only describe it, as in token.type.
+	attributes = setOf("type kind name version count total length size alg algorithm policy provider backend engine helper source method mode " +
+		"scope scopes model used usage limit input output cached ttl")
+)
+
+// secretName is what a name says about its value.
+type secretName struct {
+	noun       noun
+	isMeasured bool // it has one of the measuring words
+}
+
+// readSecretName finds the noun of a name. Members of a secret are secrets too, as in password.old and user[token][value].
+func readSecretName(name string) (n secretName) {
+	var words nameWords
+	words.split(name)
+
+	last := words.count - 1
+	for i := last; i >= 0 && n.noun <= mentioned; i-- {
+		found := nounAt(&words, i)
+		switch {
+		case found == noSecret:
+		case i == last, words.list[i].endsMember && !attributes[string(words.text(last))]:
+			n.noun = found
+		default:
+			n.noun = mentioned
+		}
+	}
+
+	for i := 0; i <= last && n.noun >= countable && !n.isMeasured; i++ {
+		n.isMeasured = measuring[string(words.text(i))]
+	}
+	return n
+}
+
+// nounAt returns the noun that ends with the i-th word of a name, or before a repetition there.
+func nounAt(words *nameWords, i int) noun {
+	w := words.list[i]
+	letters := words.letters[:w.end]
+	for _, repetition := range repetitions {
+		if hasSuffix(letters, repetition) && len(letters) > len(repetition) {
+			letters = letters[:len(letters)-len(repetition)]
+			break
+		}
+	}
+	if len(letters) == int(w.start) { // the repetition was a word of its own
+		w = words.list[i-1]
+	}
+
+	// These short ones must be whole words, and a signature the whole name: crash_signature is harmless.
+	word := letters[min(int(w.start), len(letters)):]
+	switch string(word) {
+	case "pw":
+		return secret
+	case "sig", "signature":
+		if w.start == 0 || w.isBracketed {
+			return secret
+		}
+	}
+
+	for _, e := range endings[letters[len(letters)-1]-'a'] {
+		if hasSuffix(letters, e.text) && !lookalikes[string(word)] {
+			return e.noun
+		}
+	}
+	return noSecret
+}
+
+func hasSuffix(letters []byte, suffix string) bool {
+	start := len(letters) - len(suffix)
+	return start >= 0 && string(letters[start:]) == suffix
 }
 
 type ending struct {
@@ -59,7 +151,7 @@ type ending struct {
 // endings has the nouns by their last letter, because each variable of each event is compared with them.
 var endings = func() (byLetter [26][]ending) {
 	for noun, texts := range nouns {
-		for _, text := range texts {
+		for text := range strings.FieldsSeq(texts) {
 			last := text[len(text)-1] - 'a'
 			byLetter[last] = append(byLetter[last], ending{text, noun})
 		}
@@ -67,111 +159,15 @@ var endings = func() (byLetter [26][]ending) {
 	return byLetter
 }()
 
-var (
-	// afterNoun are words that may follow the noun, and leave the value a secret.
-	afterNoun = setOf("confirmation confirm repeat hash value base old new prod production")
-
-	// counting are words with which a number is a count or a measurement, as in tests.pass and time_to_first_token.
-	counting = setOf("test tests spec specs check checks case cases suite suites result results summary stats " +
-		"count total num max min per first time usage input output prompt")
-
-	// describing are the members of a secret that only describe it, as in token.type.
-	describing = setOf("type kind name count total length size algorithm policy provider backend source method mode scope scopes model " +
-		"used usage limit input output ttl")
-)
-
-type secretName struct {
-	noun   noun
-	counts bool // it has one of the counting words
+// namedValues find a name and its value in a text. Each is tried only if the text has one of its signs.
+var namedValues = []struct {
+	signs   []string
+	pattern *regexp.Regexp
+}{
+	{[]string{"--"}, regexp.MustCompile(`--([\w-]+)[= ]["']?(-?[^\s"'-][^\s"']*)`)},       // an option
+	{[]string{"="}, regexp.MustCompile(`(?:^|[\s"'])([A-Za-z_]\w*)=["']?([^\s"'&]+)`)},    // an environment variable
+	{[]string{`":`, `':`, `" :`}, regexp.MustCompile(`([\w.-]+)["']\s*:\s*["']([^"']+)`)}, // a member in JSON
 }
-
-// readSecretName finds the noun of a name. Members of a secret are secrets too, as in password.old and user[token][value].
-func readSecretName(name string) (n secretName) {
-	var words nameWords
-	words.split(name)
-
-	last := words.count - 1
-	for i := last; i >= 0 && n.noun == noSecret; i-- {
-		if i == last || words.list[i].endsMember && !describing[string(words.text(last))] {
-			n.noun = words.nounAt(i)
-		}
-	}
-
-	for i := 0; i <= last && n.noun == countable && !n.counts; i++ {
-		n.counts = counting[string(words.text(i))]
-	}
-	return n
-}
-
-// nameWords are the words of a name, which end at anything but a letter, and before the capitals of camelCase.
-type nameWords struct {
-	letters [MaxName]byte // in lower case
-	list    [MaxName]word
-	count   int
-}
-
-// word is a part of [nameWords.letters].
-type word struct {
-	start, end  uint8
-	endsMember  bool // a dot or a bracket follows
-	isBracketed bool // it follows [ or the ; of &amp;
-}
-
-// split reads the end of a name, up to [MaxName] bytes.
-func (w *nameWords) split(name string) {
-	var end uint8
-	var before byte
-	for _, c := range []byte(name[max(0, len(name)-MaxName):]) {
-		switch {
-		case isUpper(c) || isLower(c):
-			if continues := isUpper(before) || isLower(before) && isLower(c); !continues {
-				w.list[w.count] = word{start: end, isBracketed: before == '[' || before == ';'}
-				w.count++
-			}
-			w.letters[end] = c | ('a' - 'A')
-			end++
-			w.list[w.count-1].end = end
-		case w.count > 0 && (c == '.' || c == '['):
-			w.list[w.count-1].endsMember = true
-		}
-		before = c
-	}
-}
-
-func (w *nameWords) text(i int) []byte { return w.letters[w.list[i].start:w.list[i].end] }
-
-// nounAt returns the noun that ends with the i-th word.
-func (w *nameWords) nounAt(i int) noun {
-	for i > 0 && !w.list[i-1].endsMember && afterNoun[string(w.text(i))] {
-		i--
-	}
-
-	upToWord := w.letters[:w.list[i].end]
-	for _, e := range endings[upToWord[len(upToWord)-1]-'a'] {
-		if start := len(upToWord) - len(e.text); start >= 0 && string(upToWord[start:]) == e.text {
-			return e.noun
-		}
-	}
-
-	// These also end other words, or are harmless after them: bypass, crash_signature.
-	switch string(w.text(i)) {
-	case "pass":
-		return countable
-	case "pw":
-		return secret
-	case "sig", "signature":
-		if i == 0 || w.list[i].isBracketed {
-			return secret
-		}
-	}
-	return noSecret
-}
-
-func isUpper(c byte) bool { return 'A' <= c && c <= 'Z' }
-func isLower(c byte) bool { return 'a' <= c && c <= 'z' }
-
-// secretInText matches the name and the value of an option in a command line, or of a member in JSON.
-var secretInText = regexp.MustCompile(`--([\w-]+)[= ]["']?([^\s"'-][^\s"']*|-[^\s"'-][^\s"']{3,})|([\w.-]+)["']\s*:\s*["']([^"']+)`)
 
 // HasSecret reports whether a variable is a secret, or has one in a command line or in JSON that a program reports as one text.
 func HasSecret(name, value string) bool {
@@ -179,7 +175,15 @@ func HasSecret(name, value string) bool {
 		return true
 	}
 
-	mayNameOne := strings.Contains(value, "--") || strings.ContainsAny(value, `"'`)
-	isSecret := func(m []string) bool { return IsSecret(m[1]+m[3], m[2]+m[4]) }
-	return mayNameOne && slices.ContainsFunc(secretInText.FindAllStringSubmatch(value, -1), isSecret)
+	isSecret := func(found []string) bool {
+		isFlag := strings.HasPrefix(found[1], "no-") // what follows it is no value
+		return !isFlag && IsSecret(found[1], found[2])
+	}
+	for _, form := range namedValues {
+		hasSign := slices.ContainsFunc(form.signs, func(sign string) bool { return strings.Contains(value, sign) })
+		if hasSign && slices.ContainsFunc(form.pattern.FindAllStringSubmatch(value, -1), isSecret) {
+			return true
+		}
+	}
+	return false
 }
