@@ -58,6 +58,8 @@ func (p *pull) findWithdrawn(pkg *catalog.Package, served servedTag) (*withdrawn
 		}
 	}
 
+	isDecided := func(w *catalog.Withdrawal) bool { return len(w.Digests) > 0 && !mayNameRebuild(p.target.reference, w) }
+	candidates = slices.DeleteFunc(candidates, isDecided)
 	candidates = candidates[:min(len(candidates), maxLookedUp)]
 	current := make([]map[string]string, len(candidates))
 	errs := make([]error, len(candidates))
@@ -105,30 +107,46 @@ func (p *pull) wasRepointed(pkg *catalog.Package, w *catalog.Withdrawal, tag str
 	return digestOf(versioning.Instead(pkg, w.Version)) == served.digest || digestOf(next) == served.digest || digestOf(firstOfLine) != ""
 }
 
-// comparedWith returns the withdrawals whose digests must be compared with a tag's digest, the highest first. It leaves a withdrawal
-// out if the tag has the numbers of another version or release line. If 1.4.2 is withdrawn, the tags 1.4.1 and 1.3 are served even if
-// they point to the same image, because owners point a bad tag to a good release. But for 1.4.2-rc.2, 1.4.2r1 and 1.4.2.7, only the
-// digest tells whether they are the same release.
+// comparedWith returns the withdrawals whose digests must be compared with a tag's digest, the highest first.
 func comparedWith(pkg *catalog.Package, tag string) (list []*catalog.Withdrawal) {
-	var line string
-	if versioning.BeginsWithVersion(tag) {
-		line = versioning.OfTag(tag)
-	}
-	base := versioning.Base(line)
-
-	for i, w := range pkg.Withdrawn {
-		release := cmp.Or(versioning.OfTag(w.Version), w.Version)
-		isSameRelease := catalog.SameVersion(line, release) || catalog.SameVersion(base, release)
-		isSibling := versioning.SameNumbers(line, release) && !catalog.SameVersion(line, w.Previous)
-		otherLine := strings.Contains(line, ".") && !versioning.InLine(line, release) && !isSameRelease && !isSibling
-		if w.UndoneAt.IsZero() && !otherLine {
-			list = append(list, &pkg.Withdrawn[i])
+	for i := range pkg.Withdrawn {
+		if w := &pkg.Withdrawn[i]; w.UndoneAt.IsZero() && !namesOtherVersion(tag, w) {
+			list = append(list, w)
 		}
 	}
 
 	slices.SortFunc(list, func(a, b *catalog.Withdrawal) int { return versioning.Compare(b.Version, a.Version) })
 	return list
 }
+
+// namesOtherVersion reports whether a tag is served even if it has a withdrawn image, because owners point a bad tag to a good
+// release. If 1.4.2 is withdrawn, that holds for 1.4.1 and 1.3. For 1.4, 1.4.2-rc.2, 1.4.2r1 and 1.4.2.7, only the digest tells.
+func namesOtherVersion(tag string, w *catalog.Withdrawal) bool {
+	version, release := versioning.OfTag(tag), releaseOf(w)
+	switch {
+	case !versioning.BeginsWithVersion(tag), !strings.Contains(version, "."):
+		return false
+	case catalog.SameVersion(version, release), versioning.InLine(version, release):
+		return false
+	case catalog.SameVersion(version, w.Previous):
+		return true
+	}
+
+	numbers := versioning.Numbers(version)
+	isRelated := versioning.SameNumbers(numbers, release) || versioning.SameNumbers(versioning.Base(numbers), release) || versioning.InLine(numbers, release)
+	return !isRelated
+}
+
+// mayNameRebuild reports whether a tag can be that of a later build of a withdrawn version. A rebuild becomes no other pre-release,
+// and a pre-release's rebuild no release. If they share a new image, the owner has pointed the bad tag to a good one.
+func mayNameRebuild(tag string, w *catalog.Withdrawal) bool {
+	version, release := versioning.OfTag(tag), releaseOf(w)
+	isOtherStage := !catalog.SameVersion(version, release) && (versioning.IsPreRelease(version) || versioning.IsPreRelease(release))
+	return !isOtherStage || !versioning.SameNumbers(version, release) || versioning.InLine(version, release)
+}
+
+// releaseOf returns the version of a withdrawal without its variant.
+func releaseOf(w *catalog.Withdrawal) string { return cmp.Or(versioning.OfTag(w.Version), w.Version) }
 
 // tagsWith returns the tags that map to a digest, the plainest first.
 func tagsWith(digests map[string]string, digest string) (tags []string) {

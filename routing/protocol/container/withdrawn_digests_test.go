@@ -237,7 +237,7 @@ func TestTheDigestDecidesAboutTagsWithTheSameNumbers(t *testing.T) {
 			if !hasDigests {
 				s.pkg.Withdrawn[0].Digests = nil
 			}
-			same := []string{"1.4.2-rc.2", "v1.4.2-rc.2-alpine", "1.4.2rc2", "1.4.2r1", "1.4.2.Final", "1.4.2-M1", "V1.4.2p1"}
+			same := []string{"1.4.2-rc.2", "v1.4.2-rc.2-alpine", "1.4.2rc2", "1.4.2r1", "1.4.2.Final", "1.4.2-M1", "V1.4.2p1", "1.4.2.7r1", "1.4-rc.2"}
 			s.push("bad", same...)
 			s.push("candidate", "1.4.2-rc.1", "1.4.2r0")
 
@@ -259,4 +259,16 @@ func TestThePreviousBuildIsServedAlthoughTheWithdrawnTagPointedToIt(t *testing.T
 		s.expect("GET manifests/1.1.1b", "403")
 		s.expect("GET manifests/1.1.1a", "200 good")
 	})
+}
+
+func TestAnotherStageIsServedAlthoughTheWithdrawnTagWasPointedToIt(t *testing.T) {
+	for withdrawn, good := range map[string]string{"1.4.2-rc.1": "1.4.2", "2.0.0-rc.2": "2.0.0-rc.3", "1.4.2": "1.4.2-rc.1"} {
+		scripted(t, catalog.Image{}, func(s *script) {
+			s.pkg.Withdrawn = []catalog.Withdrawal{{Version: withdrawn, Digests: map[string]string{withdrawn: sum("bad")}}}
+			s.push("good", withdrawn, good)
+
+			s.expect("GET manifests/"+withdrawn, "403")
+			s.expect("GET manifests/"+good, "200 good")
+		})
+	}
 }
