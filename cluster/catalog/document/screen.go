@@ -10,15 +10,22 @@ import (
 	"github.com/tallygate/tallygate/cluster/lib/text"
 )
 
-// largeBytes is the size above which a file is first judged by its beginning. Parsing takes over 30 times a file's size in memory.
+// largeBytes is the size above which a file is first judged by its top-level keys. Parsing takes over 30 times a file's size in memory.
 const largeBytes = 256 << 10
 
 // Screen returns why a file must not be applied at all, or nil. Such a file is empty, has no list of entries although prune is set,
-// or is large and doesn't begin like a catalog. Screen is cheap, and reports no errors that [ParseFiles] finds.
+// or is large and has a key that no catalog has. Screen takes little memory, and leaves the errors of small files to [ParseFiles].
 func (f File) Screen(prune bool) *Problem {
 	if len(f.Data) > largeBytes {
-		if key, hasContent := syntax.FirstKey(f.Data); hasContent {
-			return f.checkFirstKey(key)
+		hasEntries := false
+		for key := range syntax.TopKeys(f.Data) {
+			if problem := f.checkTopKey(key); problem != nil {
+				return problem
+			}
+			hasEntries = hasEntries || key != "owner" && !strings.HasPrefix(key, "x-")
+		}
+		if hasEntries {
+			return nil
 		}
 	}
 
@@ -37,7 +44,7 @@ func (f File) Screen(prune bool) *Problem {
 	return nil
 }
 
-func (f File) checkFirstKey(key string) *Problem {
+func (f File) checkTopKey(key string) *Problem {
 	const moveAway = "if it doesn't belong to the catalog, move it away"
 	switch {
 	case slices.Contains(sections, key), strings.HasPrefix(key, "x-"):
@@ -48,9 +55,23 @@ func (f File) checkFirstKey(key string) *Problem {
 		return &Problem{File: f.Name, Message: isManifest, Fix: applyAsManifest}
 	}
 
-	problem := &Problem{File: f.Name, Message: fmt.Sprintf("this is not a catalog file, because it begins with the unknown key %q", key), Fix: moveAway}
+	problem := &Problem{File: f.Name, Message: fmt.Sprintf("this is not a catalog file, because it has the unknown key %q", key), Fix: moveAway}
 	if syntax.Nearest(key, sections) != "" {
 		problem.Fix = syntax.DidYouMean(key, sections)
 	}
 	return problem
+}
+
+// ScreenManifest is [File.Screen] for a gateway manifest, which may have any keys besides rules.
+func (f File) ScreenManifest() *Problem {
+	if len(f.Data) <= largeBytes {
+		return nil
+	}
+
+	for key := range syntax.TopKeys(f.Data) {
+		if key == "rules" {
+			return nil
+		}
+	}
+	return &Problem{File: f.Name, Message: "the file has no rules", Fix: `a manifest must have the key "rules"`}
 }

@@ -26,17 +26,22 @@ func TestScreenJudgesAFileInEveryEncoding(t *testing.T) {
 		{"owner: acme\nx-mirrors: []\n", "", noEntries},
 		{large("# - name: old\n"), "", noEntries},
 		{large("# - name: old\n") + "# end", "", noEntries},
+		{"owner: acme\n" + large("# - name: old\n"), "", noEntries},
 		{"packages: []", "", ""},
 		{"pakages: []", "", ""}, // the parser reports it, with the file's other errors
 
 		{"packages:\n" + large("- {name: p}\n"), "", ""},
-		{"%YAML 1.1\n# a: b\n--- !!map\n'x-my anchors':\n" + large("- 1\n"), "", ""},
-		{large("# a comment\n") + "{ # flow\n  \"owner\" : acme}", "", ""},
+		{"%YAML 1.1\n# a: b\n--- !!map\n'x-my anchors':\n" + large("- 1\n") + "packages: []", "", ""},
+		{large("# a comment\n") + "{ # flow\n  \"owner\" : acme, packages: [{name: p,\ntype: npm}]}", "", ""},
 		{"pakages:\n" + large("- {name: p}\n"), `did you mean "packages"`, `did you mean "packages"`},
 		{"rules:\n" + large("- {type: x}\n"), "manifest", "manifest"},
 		{"[" + large(`{"packages": 1},`) + "{}]", noCatalog, noCatalog},
 		{"---\n" + large("- owner: acme\n"), noCatalog, noCatalog},
 		{large(`{"time": 1, "owner": "acme"}` + "\n"), `unknown key "time"`, `unknown key "time"`},
+		{large(`{"owner": "acme", "time": 1}` + "\n"), `unknown key "time"`, `unknown key "time"`},
+		{`{"owner": "acme", "report": {"events": [` + large("1,") + "1]}}", `unknown key "report"`, `unknown key "report"`},
+		{"owner: acme\nreport: [" + large("1,") + "]", `unknown key "report"`, `unknown key "report"`},
+		{"packages: []\n---\n[" + large("1,") + "]", noCatalog, noCatalog},
 		{large("owner,package,version\n"), noCatalog, noCatalog},
 	} {
 		for _, enc := range []encoding.Encoding{
@@ -110,4 +115,11 @@ packages: [{owner: gone, name: a, type: npm}, {owner: merged, name: b, id: b, ty
 	assert.Empty(t, warningsWith(func(o *PlanOptions) { o.IsFolder = false }), "for one file")
 	assert.Empty(t, warningsWith(func(o *PlanOptions) { o.Prune = false }), "without pruning")
 	assert.Empty(t, warningsWith(func(o *PlanOptions) { o.Owns = func(string) bool { return true } }), "for somebody who is no operator")
+}
+
+func TestALargeManifestNeedsRules(t *testing.T) {
+	list := "[" + strings.Repeat("1,", largeBytes) + "1]"
+
+	assert.NotNil(t, File{Data: []byte(list)}.ScreenManifest())
+	assert.Nil(t, File{Data: []byte(`{"version": 1, "rules": ` + list + "}")}.ScreenManifest())
 }

@@ -305,6 +305,9 @@ func readFiles(c *api.Call, format string, prune bool) ([]document.File, error) 
 	files := []document.File{{Name: c.URL.Query().Get("name"), Data: data}}
 	switch format {
 	case "manifest":
+		if problem := files[0].ScreenManifest(); problem != nil {
+			return nil, wire.Mistakes([]*document.Problem{problem})
+		}
 		return files, nil
 	case wire.FilesFormat:
 		if files, err = wire.DecodeFiles(data, c.Header.Get("Content-Type")); err != nil {
