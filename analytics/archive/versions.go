@@ -71,7 +71,7 @@ func (b *s3) keptVersions(ctx context.Context) (string, error) {
 	hasVersions := b.namesVersions.Load() && !isR2
 	switch versioning, err := client.GetBucketVersioning(ctx, b.name); {
 	case err == nil:
-		hasVersions = versioning.Enabled()
+		hasVersions = versioning.Enabled() || versioning.Suspended() // suspending deletes no version
 	case !isRefusal(err):
 		return "", redact(err, b.secrets)
 	}

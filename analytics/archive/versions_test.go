@@ -50,6 +50,7 @@ func TestABucketWithVersionsNeedsARuleThatDeletesThem(t *testing.T) {
 		"after a year":       {anywhere, enabled, rule("Enabled", "", "<NoncurrentDays>365</NoncurrentDays>"), noRule},
 		"some versions stay": {anywhere, enabled, rule("Enabled", "", afterADay+"<NewerNoncurrentVersions>3</NewerNoncurrentVersions>"), noRule},
 		"keys for files":     {anywhere, denied, denied, unknownRule},
+		"suspended":          {anywhere, strings.ReplaceAll(enabled, "Enabled", "Suspended"), none, noRule},
 		"confirmed":          {anywhere + "&versions-expire=true", denied, denied, ""},
 		"Garage":             {anywhere, never, denied, ""},
 		"R2":                 {"http://account.r2.cloudflarestorage.com/events/gate?region=auto", denied, denied, ""},

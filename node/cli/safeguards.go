@@ -106,7 +106,9 @@ func (c *safeguardsArchiveCommand) Run(ctx context.Context, env *environment) er
 	}
 
 	fmt.Fprintf(env.stdout, "Tested and saved. Node %s writes the archive. Its events aren't encrypted.\n%s\n", saved.Node, safeguard.OtherAddresses)
-	if before.Set && before.Target != saved.Target {
+	oldPlace, _, _ := strings.Cut(before.Target, "?")
+	newPlace, _, _ := strings.Cut(saved.Target, "?")
+	if before.Set && oldPlace != newPlace {
 		fmt.Fprintln(env.stdout, safeguard.LeftBehind)
 	}
 	if saved.RestoreCommand == "" {
