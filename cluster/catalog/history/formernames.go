@@ -18,20 +18,15 @@ type FormerNames struct {
 }
 
 type packageName struct {
-	owner string
+	owner string // as it is called today
 	typ   catalog.PackageType
 	name  string
 }
 
 // Package returns the package that has a name, or else the one that had it last, or nil. The owner may have been renamed too.
 func (f *FormerNames) Package(view *catalog.View, owner string, typ catalog.PackageType, name string) *catalog.Package {
-	ids := f.index(view)
-	for _, owner := range []string{owner, view.CurrentName(owner)} {
-		if p := cmp.Or(view.PackageByName(owner, typ, name), view.Package(ids[packageName{owner, typ, name}])); p != nil {
-			return p
-		}
-	}
-	return nil
+	owner = cmp.Or(view.CurrentName(owner), owner)
+	return cmp.Or(view.PackageByName(owner, typ, name), view.Package(f.index(view)[packageName{owner, typ, name}]))
 }
 
 // index returns the IDs of the packages that have last given up each name.
@@ -77,5 +72,6 @@ func givenUp(view *catalog.View, e *catalog.AuditEntry) (_ packageName, ok bool)
 	}
 
 	owner, name, _ := strings.Cut(e.Label, "/")
-	return packageName{cmp.Or(before.Owner, owner), before.Type, cmp.Or(before.Name, name)}, true
+	owner = cmp.Or(before.Owner, owner)
+	return packageName{cmp.Or(view.CurrentName(owner), owner), before.Type, cmp.Or(before.Name, name)}, true
 }

@@ -26,10 +26,11 @@ func TestANameFollowsItsPackageUntilAnotherTakesIt(t *testing.T) {
 		{"created", []catalog.Op{organization("w", "wind"), organization("s", "sea"), named("first", "wind", "kite")}, "first"},
 		{"its owner is renamed", []catalog.Op{organization("w", "storm")}, "first"},
 		{"renamed", []catalog.Op{named("first", "storm", "sail")}, "first"},
+		{"its owner is renamed again", []catalog.Op{organization("w", "gale")}, "first"},
 		{"renamed again, and transferred", []catalog.Op{named("first", "sea", "boat")}, "first"},
-		{"the name is taken", []catalog.Op{named("second", "storm", "kite")}, "second"},
-		{"that package is renamed", []catalog.Op{named("second", "storm", "wing")}, "second"},
-		{"the name is taken again", []catalog.Op{named("third", "storm", "kite")}, "third"},
+		{"the name is taken", []catalog.Op{named("second", "gale", "kite")}, "second"},
+		{"that package is renamed", []catalog.Op{named("second", "gale", "wing")}, "second"},
+		{"the name is taken again", []catalog.Op{named("third", "gale", "kite")}, "third"},
 		{"that package is deleted", []catalog.Op{{Delete: &catalog.Ref{Kind: catalog.KindPackage, ID: "third"}}}, ""},
 	} {
 		result, _ := store.Apply(catalog.NewCommand(time.Now(), catalog.Actor{Kind: "local", Operator: true}, step.ops...))
