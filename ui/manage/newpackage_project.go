@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -71,9 +72,13 @@ func (s *handler) readProject(ctx context.Context, found *paste.Found) (*paste.F
 
 // withoutReleases is [handler.readProject] after the error with which the releases couldn't be read.
 func (s *handler) withoutReleases(found *paste.Found, err error) (*paste.Found, projectForm) {
-	if !found.Project.IsCertain {
-		return found, projectForm{Notice: "No releases could be read at this URL, so it is treated as one file. " +
-			"If it is a repository, check that it is public and reachable, and try again, or paste the URL of a released file."}
+	// Only the host's answer tells a repository from a file.
+	refused, _ := errors.AsType[*webapi.RefusedError](err)
+	hasFailed := refused != nil && (refused.Status >= http.StatusInternalServerError || refused.Status == http.StatusTooManyRequests)
+	isNoForge := errors.Is(err, webapi.ErrMissing) || errors.Is(err, webapi.ErrFormat) && !hasFailed
+	if !found.Project.IsCertain && isNoForge {
+		return found, projectForm{Notice: "No releases were found at this URL, so it is treated as one file. " +
+			"If it is a repository, check that it is public, or paste the URL of a released file."}
 	}
 
 	proposal := found.Project.WithoutReleases()

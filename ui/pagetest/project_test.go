@@ -2,6 +2,7 @@ package pagetest
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"testing"
 
@@ -94,6 +95,10 @@ func TestARepositoryThatCannotBeReadGetsNoGuessedRoute(t *testing.T) {
 
 		form := s.see(paste).want("the route is unknown", "Try again").lacks("Create package")
 		equal(t, "text to try again", form.attr("#paste", "value"), "https://github.com/acme/rocket")
+
+		if !errors.Is(failure, webapi.ErrMissing) { // that answer may come from a server of files
+			s.see(pastedRepository).want("Try again").lacks("Create package")
+		}
 
 		equal(t, "for a release", s.see(paste+"/releases/tag/rocket-v1.2.0").attr("#route-url-0", "value"),
 			"https://github.com/acme/rocket/releases/download/rocket-v{version}/{file}")
