@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 )
 
 // An opening key decides who gets in, what is published or what is recorded. Its closed value allows less than its other values. What
@@ -17,7 +19,8 @@ type OpeningKey struct {
 	Kind Kind
 	Name string // as in catalog files, or else in the API
 
-	// Stays means that the key keeps even its open value if a catalog file leaves it out. Otherwise, its default is the closed value.
+	// Stays means that the key keeps even its open value if a catalog file leaves it out. Otherwise, its default is the closed value,
+	// or files lack the key.
 	Stays bool
 
 	// Note says that the closed value was kept. It is a format for the name of the object.
@@ -30,6 +33,7 @@ type OpeningKey struct {
 // pointers to objects of the key's kind. It only changes fields of *object itself, so that may be a shallow copy of a stored object.
 func (k OpeningKey) KeepClosed(object, other any) bool { return k.keepClosed(object, other) }
 
+// Values of [OpeningKey.Stays].
 const stays, closes = true, false
 
 // OpeningKeys says which value of each key is the closed one. Withdrawals are missing, because storing a package can only add to them:
@@ -51,8 +55,8 @@ var OpeningKeys = []OpeningKey{
 	opening("notes.shared", closes, "notes of %s stay hidden from shared links",
 		func(p, other *Package) bool { return keepUnshared(&p.Notes, other.Notes) }),
 	opening("routes.always_proxy", stays, "routes of %s keep always_proxy, which hides their outgoing URLs", keepProxied),
-	opening("routes.domain", stays, "routes of %s stay limited to their domains", keepRouteDomains),
-	opening("files.domain", stays, "files of %s stay limited to their domains", keepFileDomains),
+	opening("routes.domain", stays, "routes of %s stay off the domains from which they were taken", keepRouteDomains),
+	opening("files.domain", stays, "files of %s stay off the domains from which they were taken", keepFileDomains),
 	opening("token_hashes", stays, "%s accepts events only with the tokens that it had last", keepRestricted),
 	opening("public_page", closes, "the page about the data that %s collects stays off", ofTelemetry(keepUnpublished)),
 	opening("variables", stays, "%s still doesn't record the variables that were dropped", ofTelemetry(keepDeclared)),
@@ -106,10 +110,10 @@ var OpeningKeys = []OpeningKey{
 }
 
 // opening returns a row for the kind of object that keepClosed takes.
-func opening[T object](name string, stays bool, note string, keepClosed func(o, other T) bool) OpeningKey {
+func opening[T object](name string, staysIfOmitted bool, note string, keepClosed func(o, other T) bool) OpeningKey {
 	var none T
 	return OpeningKey{
-		Kind: none.kind(), Name: name, Stays: stays, Note: note,
+		Kind: none.kind(), Name: name, Stays: staysIfOmitted, Note: note,
 		keepClosed: func(o, other any) bool { return keepClosed(o.(T), other.(T)) },
 	}
 }
@@ -165,13 +169,24 @@ func (p *Package) Proxies(r *Route) bool {
 }
 
 func keepRouteDomains(p, other *Package) (changed bool) {
-	describe := func(r Route) (name, domain string) { return r.IncomingPath, r.Domain }
-	limit := func(r, like Route) Route {
-		r.ID, r.Domain = like.ID, like.Domain
-		return r
+	placeOf := func(r Route) place { return place{r.IncomingPath, r.Domain} }
+	closed := closedPlaces(other, slicesx.Map(other.Routes, placeOf))
+	own := slicesx.Set(slicesx.Map(p.Routes, placeOf))
+
+	var routes []Route
+	for _, r := range p.Routes {
+		domains := domainsWithout(closed, placeOf(r), p.DomainNames(), own)
+		changed = changed || !slices.Equal(domains, []string{r.Domain})
+		for i, domain := range domains {
+			r.Domain = domain
+			if i > 0 {
+				r.ID = NewID()
+			}
+			routes = append(routes, r)
+		}
 	}
 
-	p.Routes, changed = keepDomains(p, p.Routes, other.Routes, describe, limit)
+	p.Routes = routes
 	return changed
 }
 
@@ -180,55 +195,47 @@ func keepFileDomains(p, other *Package) (changed bool) {
 		return false
 	}
 
-	describe := func(f PythonFile) (name, domain string) { return f.FileName, f.Domain }
-	limit := func(f, like PythonFile) PythonFile {
-		f.Domain = like.Domain
-		return f
+	placeOf := func(f PythonFile) place { return place{f.FileName, f.Domain} }
+	closed := closedPlaces(other, slicesx.Map(other.Index.Files, placeOf))
+	own := slicesx.Set(slicesx.Map(p.Index.Files, placeOf))
+
+	var files []PythonFile
+	for _, f := range p.Index.Files {
+		domains := domainsWithout(closed, placeOf(f), p.DomainNames(), own)
+		changed = changed || !slices.Equal(domains, []string{f.Domain})
+		for _, f.Domain = range domains {
+			files = append(files, f)
+		}
 	}
 
 	p.Index = new(*p.Index)
-	p.Index.Files, changed = keepDomains(p, p.Index.Files, other.Index.Files, describe, limit)
+	p.Index.Files = files
 	return changed
 }
 
-// keepDomains limits those routes or files of a package that are on all its hosts, and whose namesakes in others are on only some
-// of these. Such an element is replaced by one copy for each of these hosts that no other element serves.
-func keepDomains[T any](p *Package, elements, others []T, describe func(T) (name, domain string), limit func(element, like T) T) (kept []T, changed bool) {
-	type place struct{ name, domain string }
-	index := func(list []T) map[place]T {
-		byPlace := make(map[place]T, len(list))
-		for _, e := range list {
-			name, domain := describe(e)
-			byPlace[place{name, domain}] = e
+// place is the path of a route or the name of a file, with a domain. In a route or file, the empty domain stands for all hosts of
+// the package, and among those hosts for the default one.
+type place struct{ name, domain string }
+
+// closedPlaces returns the hosts of a package that don't serve a name, because its routes or files are limited to other hosts.
+func closedPlaces(p *Package, served []place) map[place]bool {
+	isServed, closed := slicesx.Set(served), map[place]bool{}
+	for _, at := range served {
+		for _, host := range p.DomainNames() {
+			closed[place{at.name, host}] = !isServed[place{at.name, host}] && !isServed[place{at.name, ""}]
 		}
-		return byPlace
 	}
-	own, theirs, hosts := index(elements), index(others), p.DomainNames()
+	return closed
+}
 
-	for _, e := range elements {
-		name, domain := describe(e)
-		_, isEverywhere := theirs[place{name, ""}]
-
-		var copies []T
-		var allowed int
-		for _, host := range hosts {
-			like, isAllowed := theirs[place{name, host}]
-			_, isServed := own[place{name, host}]
-			if isAllowed {
-				allowed++
-			}
-			if isAllowed && !isServed {
-				copies = append(copies, limit(e, like))
-			}
-		}
-
-		if domain != "" || isEverywhere || len(copies) == 0 || allowed == len(hosts) {
-			kept = append(kept, e)
-			continue
-		}
-		kept, changed = append(kept, copies...), true
+// domainsWithout returns the values of the key domain with which copies of a route or file serve no closed place. If it is on all hosts
+// and one of them is closed, those are the others, unless the package has its own entry for them. The result may be empty.
+func domainsWithout(closed map[place]bool, at place, hosts []string, own map[place]bool) []string {
+	isClosed := func(host string) bool { return closed[place{at.name, host}] }
+	if at.domain != "" || !slices.ContainsFunc(hosts, isClosed) {
+		return []string{at.domain}
 	}
-	return kept, changed
+	return slices.DeleteFunc(hosts, func(host string) bool { return isClosed(host) || own[place{at.name, host}] })
 }
 
 // keepRestricted takes over the other's tokens, unless all of the package's own tokens are among them.
@@ -238,8 +245,8 @@ func keepRestricted(p, other *Package) bool {
 	}
 
 	isRevoked := func(hash string) bool { return !slices.Contains(other.Events.TokenHashes, hash) }
-	isOpener := p.Events == nil || !p.Events.Restricted || slices.ContainsFunc(p.Events.TokenHashes, isRevoked)
-	return isOpener && set(&p.Events, other.Events)
+	admitsMore := p.Events == nil || !p.Events.Restricted || slices.ContainsFunc(p.Events.TokenHashes, isRevoked)
+	return admitsMore && set(&p.Events, other.Events)
 }
 
 // ofTelemetry adapts a rule for the settings of telemetry to packages. The rule changes t, and gets both packages as they are.
@@ -259,7 +266,7 @@ func keepUnpublished(t *Telemetry, _, other *Package) bool {
 	return keepOff(&t.PublicPage, other.TelemetrySettings().PublicPage)
 }
 
-// keepDeclared declares only the variables that both packages record.
+// keepDeclared declares only the variables that both packages record: of [nodes, host] and [nodes, os], that is [nodes].
 func keepDeclared(t *Telemetry, p, other *Package) bool {
 	theirs := other.TelemetrySettings()
 	if other.recordsAllVariables() {

@@ -25,7 +25,7 @@ func appendInUse[V Value](values []Value, view *catalog.View, sealer Sealer) []V
 // two have different settings. The sealer only needs to open the restored catalog's data keys.
 func Continued(restored, replaced *catalog.View, sealer Sealer, cluster string) (_ *catalog.View, ok bool, err error) {
 	c := continuation{restored: restored, replaced: replaced, sealer: sealer}
-	if !continues[Archive](&c) || !continues[Mail](&c) || !continues[Heartbeat](&c) {
+	if !takeOver[Archive](&c) || !takeOver[Mail](&c) || !takeOver[Heartbeat](&c) {
 		return nil, false, nil
 	}
 
@@ -40,8 +40,9 @@ type continuation struct {
 	inUse              []Value
 }
 
-// continues reports whether both catalogs have the same value for a setting, or none. It doesn't matter which node writes the archive.
-func continues[V Value](c *continuation) bool {
+// takeOver adds a setting to c.inUse if the replaced catalog used it. ok is false unless both catalogs have the same value for it, or
+// none. It doesn't matter which node writes the archive.
+func takeOver[V Value](c *continuation) (ok bool) {
 	var none V
 	kind := none.Kind()
 	secret, replacedSecret := kind.Secret(c.restored), kind.Secret(c.replaced)

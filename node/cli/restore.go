@@ -207,7 +207,7 @@ func (c *restoreCommand) describeRestore(env *environment, r *restore.Result) {
 		note("changes after %s are undone, except these. To undo them too, as after a theft, restore again with --discard-decisions\n  %s",
 			made, strings.Join(r.Decisions, "\n  "))
 		if !r.KnowsLater {
-			note("what was stopped after the last restore is undone: withdraw versions, revoke tokens and disable users again if you did so since then")
+			note("other decisions in the replaced catalog are undone: withdraw versions, revoke tokens and disable users again if you did so there")
 		}
 	case r.KnowsLater:
 		note("changes after %s are undone", made)

@@ -20,6 +20,11 @@ import (
 // belongs to no subscription, so new subscribers get no old news.
 const announcedPrefix = "announced/"
 
+// IsAnnouncement reports whether a secret of the catalog records which news about releases were sent.
+func IsAnnouncement(secret *catalog.Secret) bool {
+	return strings.HasPrefix(secret.Name, announcedPrefix)
+}
+
 // newsAge is the age beyond which news isn't announced. When a project's releases are read for the first time, they may come with
 // advisories that are years old.
 const newsAge = 30 * day

@@ -13,7 +13,7 @@ import (
 // applies a file that knows nothing about it. So a key stays as it is if [catalog.OpeningKeys] says so, or if its default would move
 // an address, or discard what people add on the pages. null is the same as leaving the key out.
 
-// statedKey is a key that exports state even if it has its default. If an entry leaves it out, it stays, unless [staysIfOmitted] denies that.
+// statedKey is a key that an export writes even if it has its default, because a file without it might leave its value as it is.
 type statedKey struct {
 	name  string
 	reset key // what an entry says to get the default
@@ -39,7 +39,8 @@ var (
 	}
 )
 
-// staysIfOmitted reports whether a key keeps its value if an entry leaves it out. stated are the stated keys of the kind.
+// staysIfOmitted reports whether a key keeps its value if an entry leaves it out. The table of opening keys decides, and of the
+// other keys, those in stated stay.
 func staysIfOmitted(kind catalog.Kind, name string, stated []statedKey) bool {
 	for _, k := range catalog.OpeningKeys {
 		if k.Kind == kind && k.Name == name {

@@ -22,6 +22,11 @@ func (r *run) onCatalog(view *catalog.View, sealer *keys.Sealer, nodeID string) 
 	if r.later != nil {
 		view, r.result.Decisions = keepDecisions(view, r.later, time.Now())
 	}
+	if !r.DiscardDecisions && !r.result.KnowsLater {
+		var notes []string
+		view, notes = keepClosedKeys(view, r.former, r.backup.CatalogTime, time.Now())
+		r.result.Decisions = append(r.result.Decisions, notes...)
+	}
 
 	view, err = r.pauseIfCopy(view, sealer, nodeID)
 	if stored != nil && r.backup.archive == nil && !r.continuesDatabase() {
@@ -31,6 +36,7 @@ func (r *run) onCatalog(view *catalog.View, sealer *keys.Sealer, nodeID string) 
 }
 
 // pauseIfCopy returns the restored catalog as a paused copy, unless it takes the place of the only server or the operator resumes it.
+// It sets r.isOnlyServer.
 func (r *run) pauseIfCopy(view *catalog.View, sealer *keys.Sealer, nodeID string) (*catalog.View, error) {
 	reason := whyCopy(r.restoredCatalog(), r.former, nodeID)
 	if r.formerIsDamaged {
@@ -44,7 +50,7 @@ func (r *run) pauseIfCopy(view *catalog.View, sealer *keys.Sealer, nodeID string
 		if ok {
 			view, r.isOnlyServer = continued, true
 		} else {
-			reason = "the safeguards in the data directory differ from the backup's"
+			reason = "the safeguards in the data directory differ from the backup's, or the backup can't decrypt them"
 		}
 	}
 	if !r.Resume {

@@ -6,16 +6,48 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
+// keepClosedKeys returns the restored catalog with what another catalog has closed since a time, and a sentence about each. The other
+// doesn't descend from the backup's, as after a restore of an older backup or on a new server, so its older values say nothing.
+func keepClosedKeys(restored, other *catalog.View, since, now time.Time) (_ *catalog.View, notes []string) {
+	d := newDecisions(restored, other, now)
+	d.since = since
+	d.keepPublishingClosed()
+	return d.store.View(), d.notes
+}
+
+// keepPublishingClosed keeps the closed values of organizations, packages and collections. These may have been created again, under
+// other IDs.
+func (d *decisions) keepPublishingClosed() {
+	for org := range d.backup.Organizations() {
+		keepClosed(d, org, cmp.Or(lastState(d, org), d.later.Organization(org.Name)), org.Name)
+	}
+
+	successors := d.newPackagesByURL()
+	for p := range d.backup.Packages() {
+		d.keepPackageClosed(p, successors)
+	}
+
+	for c := range d.backup.Collections() {
+		keepClosed(d, c, lastState(d, c), c.Pattern+" of "+c.Owner)
+		keepClosed(d, c, d.namesakeOfCollection(c), c.Pattern+" of "+c.Owner)
+	}
+}
+
 // keepClosed gives a restored object the closed values that a later state of it has; see [catalog.OpeningKeys]. later may be nil.
 // name is what the notes call the object.
 func keepClosed[T any](d *decisions, object, later *T, name string) {
+	if later == nil {
+		return
+	}
 	ref, _ := catalog.RefOf(object)
-	wasRestored := d.backup.Object(ref.Kind, ref.ID) != nil
-	if later == nil || wasRestored && d.store.View().Object(ref.Kind, ref.ID) == nil {
+	_, meta := catalog.RefOf(later)
+	staysDeleted := d.backup.Object(ref.Kind, ref.ID) != nil && d.store.View().Object(ref.Kind, ref.ID) == nil
+	if staysDeleted || meta.UpdatedAt.Before(d.since) {
 		return
 	}
 
@@ -27,14 +59,14 @@ func keepClosed[T any](d *decisions, object, later *T, name string) {
 		stored, _ := d.store.View().Object(ref.Kind, ref.ID).(*T)
 		closed := new(*cmp.Or(stored, object))
 		if key.KeepClosed(closed, later) {
-			d.keepObject(closed, fmt.Sprintf(key.Note, name))
+			d.storeClosed(closed, fmt.Sprintf(key.Note, name))
 		}
 	}
 }
 
-// keepObject stores an object with a closed value. A variable can only have been dropped after the exclusions that filter by it
+// storeClosed stores an object with a closed value. A variable can only have been dropped after the exclusions that filter by it
 // were deleted, so these stay deleted.
-func (d *decisions) keepObject(object any, note string) {
+func (d *decisions) storeClosed(object any, note string) {
 	var ops []catalog.Op
 	if p, ok := object.(*catalog.Package); ok {
 		for _, x := range d.store.View().ExclusionsAgainst(p) {
@@ -57,21 +89,105 @@ func lastState[T any](d *decisions, object *T) *T {
 	if end == nil || json.Unmarshal([]byte(end.Before), last) != nil {
 		return nil
 	}
+	_, meta := catalog.RefOf(last)
+	meta.UpdatedAt = end.Time
 	return last
 }
 
-// keepPackageClosed keeps the closed values of a package, and those of a later package that has taken its name, and so its URLs.
-func (d *decisions) keepPackageClosed(p *catalog.Package) {
+// keepPackageClosed keeps the closed values of a package, and those of the later packages that have taken its name or its URLs.
+func (d *decisions) keepPackageClosed(p *catalog.Package, successors map[routeURL]*catalog.Package) {
 	last := lastState(d, p)
-	if last != nil && last.Events != nil && d.later.Package(p.ID) == nil {
+	if last != nil && d.later.Package(p.ID) == nil {
+		d.completeDeleted(p, last)
+		keepClosed(d, p, last, nameOf(p))
+		last = nil
+	}
+
+	others := []*catalog.Package{last}
+	if namesake := d.later.PackageByName(p.Owner, p.Type, p.Name); namesake != nil && d.backup.Package(namesake.ID) == nil {
+		others = append(others, namesake)
+	}
+	for _, url := range urlsOf(p) {
+		others = append(others, successors[url])
+	}
+
+	for _, other := range slices.Compact(others) {
+		// Somebody may create a deleted package again in a hurry, with only its routes. That is no decision to end its other downloads.
+		if other != nil && !other.CreatedAt.Equal(p.CreatedAt) {
+			other = new(*other)
+			other.Installer, other.Apt, other.RPM = p.Installer, p.Apt, p.RPM
+		}
+		keepClosed(d, p, other, nameOf(p))
+	}
+}
+
+// routeURL is where a route is served.
+type routeURL struct {
+	owner      string
+	typ        catalog.PackageType
+	host, path string
+}
+
+func urlsOf(p *catalog.Package) (urls []routeURL) {
+	for _, r := range p.Routes {
+		for _, host := range p.DomainNames() {
+			urls = append(urls, routeURL{p.Owner, p.Type, cmp.Or(r.Domain, host), r.IncomingPath})
+		}
+	}
+	return urls
+}
+
+// newPackagesByURL returns the later catalog's packages that the backup lacks.
+func (d *decisions) newPackagesByURL() map[routeURL]*catalog.Package {
+	packages := map[routeURL]*catalog.Package{}
+	for p := range d.later.Packages() {
+		if d.backup.Package(p.ID) != nil {
+			continue
+		}
+		for _, url := range urlsOf(p) {
+			packages[url] = p
+		}
+	}
+	return packages
+}
+
+// completeDeleted adds to the last state of a restored package what the audit log lacks, or says that it is unknown.
+func (d *decisions) completeDeleted(p, last *catalog.Package) {
+	if last.UpdatedAt.Before(d.since) {
+		return
+	}
+	if last.Events != nil {
 		last.Events = d.lastTokens(p, last.Events)
 	}
-	keepClosed(d, p, last, nameOf(p))
 
-	namesake := d.later.PackageByName(p.Owner, p.Type, p.Name)
-	if namesake != nil && d.backup.Package(namesake.ID) == nil {
-		keepClosed(d, p, namesake, nameOf(p))
+	isShortened := strings.Contains(d.last[catalog.Ref{Kind: catalog.KindPackage, ID: p.ID}].Before, `"omitted_bytes":`)
+	if isShortened && len(d.updatesOf(p)) > 0 {
+		d.noteNotKept("always_proxy or a domain that was set for routes or files of "+nameOf(p), "it was deleted, and is too large for the audit log")
 	}
+}
+
+// updatesOf returns the later catalog's changes of a restored package.
+func (d *decisions) updatesOf(p *catalog.Package) (updates []*catalog.AuditEntry) {
+	for e := range d.later.AuditAfter(0) {
+		if e.ID == p.ID && e.Version > p.Version && e.After != "" {
+			updates = append(updates, e)
+		}
+	}
+	return updates
+}
+
+// keepCredentialClosed counts the deletion of a credential as the end of serving private images with it, unless its owner went too.
+func (d *decisions) keepCredentialClosed(c *catalog.Credential) {
+	later := d.later.CredentialFor(c.Owner, c.Registry)
+	if later == nil {
+		later = lastState(d, c)
+	}
+
+	ref, _ := catalog.RefOf(c)
+	if later != nil && d.later.Credential(later.ID) == nil && !d.wentWith(ref, d.backup.OwnerID(c.Owner)) {
+		later.ServePrivate = false
+	}
+	keepClosed(d, c, later, "of "+cmp.Or(c.Owner, "the operator")+" for "+c.Registry)
 }
 
 // lastTokens returns who could post to a restored package when it was deleted. audited is what the audit log has of that.
@@ -81,14 +197,15 @@ func (d *decisions) lastTokens(p *catalog.Package, audited *catalog.EventAccess)
 	}
 
 	// Catalogs of format 13 only tell whether the tokens were changed. Any of them may have been revoked then.
-	for e := range d.later.AuditAfter(0) {
-		changesTokens := strings.Contains(e.After, `"events":`) || slices.Contains(e.Secrets, "events.token_hashes")
-		if e.ID == p.ID && e.Version > p.Version && changesTokens && audited.Restricted {
-			d.notes = append(d.notes, "the last tokens of the deleted package "+nameOf(p)+" are unknown, so it accepts no events until you set access_tokens again")
-			return audited
-		}
+	changesTokens := func(e *catalog.AuditEntry) bool {
+		return strings.Contains(e.After, `"events":`) || slices.Contains(e.Secrets, "events.token_hashes")
 	}
-	return p.Events
+	if !audited.Restricted || !slices.ContainsFunc(d.updatesOf(p), changesTokens) {
+		return p.Events
+	}
+
+	d.notes = append(d.notes, "the last tokens of the deleted package "+nameOf(p)+" are unknown, so it accepts no events until you set access_tokens again")
+	return audited
 }
 
 // namesakeOfCollection returns a collection that was created after the backup, and serves the images of a restored one, or nil.

@@ -79,7 +79,7 @@ var openingFields = map[string]string{
 }
 
 func TestEveryFieldOfTheCatalogIsOpeningOrNot(t *testing.T) {
-	// A restore drops these objects, or they are no objects that people edit.
+	// A restore drops these objects, or their content is sealed, or they are no objects that people edit.
 	skipped := strings.Fields("Session SignInLink Cluster Node DataKey Secret DomainCheck Ref Conversion TokenUse Approval RepositoryKeys")
 	common := strings.Fields("id owner created_at")
 
@@ -300,7 +300,7 @@ func TestRestoresOpenNoKeyThatFilesLack(t *testing.T) {
 			_, gotMeta := catalog.RefOf(got)
 			*meta = *gotMeta
 			assert.Equal(t, want, got)
-			assert.Len(t, notes, 1)
+			assert.NotEmpty(t, notes)
 		})
 	}
 }
@@ -308,6 +308,7 @@ func TestRestoresOpenNoKeyThatFilesLack(t *testing.T) {
 func TestARestoreUndoesOtherChangesOfAClosedPackage(t *testing.T) {
 	const (
 		mistaken = "packages: [{name: p, type: file, domains: [b.test], incoming_path: /q, outgoing_url: 'https://wrong.test/p', listed: false}]"
+		limited  = "packages: [{name: p, type: event, domains: [%s], routes: [{incoming_path: /p, domain: %s}]}]"
 		moved    = "packages: [{name: p, type: docker, backend_registry: other.test, allow_private_pulls: true}]"
 	)
 	oldRegistry := fmt.Sprintf(imageEntry, "plain_http: true, allow_private_pulls: true, token_host: auth.test")
@@ -315,6 +316,8 @@ func TestARestoreUndoesOtherChangesOfAClosedPackage(t *testing.T) {
 	for _, c := range []struct{ backup, later, want string }{
 		{fmt.Sprintf(fileEntry, "listed: true"), mistaken, fmt.Sprintf(fileEntry, "domains: []")},
 		{oldRegistry, moved, oldRegistry},
+		{fmt.Sprintf(limited, "a.test, b.test", `""`), fmt.Sprintf(limited, "a.test, new.test", "new.test"), fmt.Sprintf(limited, "a.test, b.test", "b.test")},
+		{fmt.Sprintf(limited, "a.test", `""`), fmt.Sprintf(limited, "b.test, c.test", "c.test"), fmt.Sprintf(limited, "a.test", `""`)},
 		{fmt.Sprintf(eventEntry, "variables: [a, b]"), fmt.Sprintf(eventEntry, "variables: [b, c]"), fmt.Sprintf(eventEntry, "variables: [b]")},
 	} {
 		backup := applied(t, newCluster(t, catalog.Format), c.backup)
@@ -323,13 +326,39 @@ func TestARestoreUndoesOtherChangesOfAClosedPackage(t *testing.T) {
 	}
 }
 
-func TestARestoreKeepsWhatANamesakeHasClosed(t *testing.T) {
-	backup := applied(t, newCluster(t, catalog.Format), fmt.Sprintf(fileEntry, "id: old, listed: true"))
-	later := applied(t, applied(t, backup, ""), fmt.Sprintf(fileEntry, "id: new"))
+func TestARestoreKeepsWhatASuccessorHasClosed(t *testing.T) {
+	backup := applied(t, newCluster(t, catalog.Format), fmt.Sprintf(fileEntry, "id: old, listed: true, installer: true, apt: true"))
+	for name, successor := range map[string]string{
+		"the same ID":   fmt.Sprintf(fileEntry, "id: old"),
+		"the same name": "packages: [{name: p, id: new, type: file, routes: []}]",
+		"the same URL":  "packages: [{name: other, type: file, incoming_path: /p}]",
+	} {
+		restored, _ := keepDecisions(backup, applied(t, applied(t, backup, ""), successor), time.Now())
 
-	restored, _ := keepDecisions(backup, later, time.Now())
+		p := restored.Package("old")
+		assert.False(t, p.Listed, name)
+		assert.True(t, p.Installer != nil && p.Apt, "%s: a package that was created in a hurry ends no downloads", name)
+	}
+}
 
-	assert.False(t, restored.Package("old").Listed)
+func TestAnotherCatalogCountsWithItsChangesAfterTheBackup(t *testing.T) {
+	backup := applied(t, newCluster(t, catalog.Format), fmt.Sprintf(eventEntry, "id: p"))
+	other := applied(t, newCluster(t, catalog.Format), fmt.Sprintf(eventEntry, "access_tokens: [new]"))
+	changed := other.PackageByName("wind", catalog.Event, "p").UpdatedAt
+
+	restored, _ := keepClosedKeys(backup, other, changed.Add(-time.Second), time.Now())
+	assert.NotNil(t, restored.Package("p").Events, "after a later change")
+
+	restored, _ = keepClosedKeys(backup, other, changed.Add(time.Second), time.Now())
+	assert.Nil(t, restored.Package("p").Events, "after an earlier change, as on an old disk image")
+}
+
+func TestADeletedCredentialServesNoPrivateImages(t *testing.T) {
+	backup := after(t, lastNight(t), catalog.Put(operations["credential serve_private"](true)))
+
+	restored, _ := keepDecisions(backup, after(t, backup, deletion(catalog.KindCredential, "c")), time.Now())
+
+	assert.False(t, restored.Credential("c").ServePrivate)
 }
 
 func TestAnExclusionDoesNotBringADroppedVariableBack(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tallygate/tallygate/analytics/alerts/notify"
 	"github.com/tallygate/tallygate/cluster"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -37,15 +36,23 @@ type decisions struct {
 	now    time.Time
 	last   map[catalog.Ref]*catalog.AuditEntry // the later catalog's last entry for each object
 	notes  []string
+
+	// since is the time before which the changes of the later catalog don't count. It is zero if that descends from the backup's.
+	since time.Time
+}
+
+func newDecisions(restored, later *catalog.View, now time.Time) *decisions {
+	d := &decisions{backup: restored, store: catalog.NewStore(), later: later, now: now, last: map[catalog.Ref]*catalog.AuditEntry{}}
+	d.store.Reset(restored)
+	for e := range later.AuditAfter(0) {
+		d.last[catalog.Ref{Kind: e.Kind, ID: e.ID}] = e
+	}
+	return d
 }
 
 // keepDecisions returns the restored catalog with the decisions of a later one, and a sentence about each.
 func keepDecisions(restored, later *catalog.View, now time.Time) (_ *catalog.View, notes []string) {
-	d := &decisions{backup: restored, store: catalog.NewStore(), later: later, now: now, last: map[catalog.Ref]*catalog.AuditEntry{}}
-	for e := range later.AuditAfter(0) {
-		d.last[catalog.Ref{Kind: e.Kind, ID: e.ID}] = e
-	}
-
+	d := newDecisions(restored, later, now)
 	restored, withdrawals := restored.WithWithdrawalsOf(later)
 	d.store.Reset(restored)
 	for _, w := range withdrawals {
@@ -56,32 +63,22 @@ func keepDecisions(restored, later *catalog.View, now time.Time) (_ *catalog.Vie
 		d.keepAccount(user)
 		d.keepRoles(user)
 		d.keepTokens(restored.TokensOf(user.ID), user.Name)
+		d.keepSigningKeys(user.Name)
 	}
 	for org := range restored.Organizations() {
-		keepClosed(d, org, lastState(d, org), org.Name)
 		d.keepTokens(restored.TokensOfOrganization(org.ID), org.Name)
+		d.keepSigningKeys(org.Name)
 	}
-	for p := range restored.Packages() {
-		d.keepPackageClosed(p)
-	}
-	for c := range restored.Collections() {
-		keepClosed(d, c, lastState(d, c), c.Pattern+" of "+c.Owner)
-		keepClosed(d, c, d.namesakeOfCollection(c), c.Pattern+" of "+c.Owner)
-	}
+	d.keepPublishingClosed()
 	for c := range restored.Credentials() {
-		keepClosed(d, c, cmp.Or(later.CredentialFor(c.Owner, c.Registry), lastState(d, c)), "of "+cmp.Or(c.Owner, "the operator")+" for "+c.Registry)
+		d.keepCredentialClosed(c)
 	}
 	for s := range restored.Shares() {
 		name := s.ID + " of " + s.Owner
 		d.keepEnded(catalog.KindShare, s.ID, "the shared link "+name+" stays revoked", s.PackageID, s.SegmentID, restored.OwnerID(s.Owner))
 		keepClosed(d, s, lastState(d, s), name)
 	}
-	for secret := range restored.Secrets("") {
-		end := d.last[catalog.Ref{Kind: catalog.KindSecret, ID: secret.ID}]
-		if byPerson := end != nil && end.Actor.Kind != "node"; byPerson && notify.IsSubscription(secret) {
-			d.keepEnded(catalog.KindSecret, secret.ID, "a notification stays removed")
-		}
-	}
+	d.keepNotifications()
 	for i := range restored.Invitations() {
 		if now.Before(i.ExpiresAt) {
 			d.keepEnded(catalog.KindInvitation, i.ID, "an invitation stays used or revoked", i.PackageID, i.OrganizationID)
@@ -100,6 +97,11 @@ func (d *decisions) keepAccount(user *catalog.User) {
 
 	keepClosed(d, login, d.later.Login(user.ID), user.Name) // the last state of a deleted login lacks its secrets
 	keepClosed(d, user, lastState(d, user), user.Name)
+
+	if kept := d.store.View().Login(user.ID); kept != nil && kept.Factor != login.Factor && !d.canDecrypt(kept.Factor.Sealed) {
+		d.notes = append(d.notes, fmt.Sprintf("the second factor of %s has a key that the backup lacks, so only recovery codes work; "+
+			"remove it with `tallygate user password %[1]s --reset`", user.Name))
+	}
 }
 
 // keepRoles keeps a user's removal from organizations and packages, and lower roles in them.
@@ -176,9 +178,14 @@ func (d *decisions) keep(note string, ops ...catalog.Op) {
 	}
 	if obstacle != "" {
 		d.store.Reset(before)
-		note = "not kept, so repeat it if you can: " + note + " (" + obstacle + ")"
+		d.noteNotKept(note, obstacle)
+		return
 	}
 	d.notes = append(d.notes, note)
+}
+
+func (d *decisions) noteNotKept(decision, obstacle string) {
+	d.notes = append(d.notes, "not kept, so repeat it if you can: "+decision+" ("+obstacle+")")
 }
 
 // leftWithout names the cluster or organization that a change would lock everybody out of, or returns "". An organization that

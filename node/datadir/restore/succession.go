@@ -9,6 +9,9 @@ import (
 // succession returns the archives that the restored node may take over, and the archive files that this restore has read.
 func (r *run) succession() archive.Succession {
 	added := r.successionOfBackup()
+	if r.isOnlyServer && !r.Resume {
+		added.Nodes = nil // the node only continues its own archive; if another node has taken that over, this one was retired
+	}
 
 	// Add to the saved succession, because several backups may be restored in a row. A damaged succession file is replaced.
 	s, _ := archive.ReadSuccession(r.storeDir)
