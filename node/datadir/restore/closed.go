@@ -151,7 +151,7 @@ func (d *decisions) newPackagesByURL() map[routeURL]*catalog.Package {
 	return packages
 }
 
-// completeDeleted adds to the last state of a restored package what the audit log lacks, or says that it is unknown.
+// completeDeleted adds to the last state of a restored package what the entry of its deletion lacks.
 func (d *decisions) completeDeleted(p, last *catalog.Package) {
 	if last.UpdatedAt.Before(d.since) {
 		return
@@ -160,9 +160,17 @@ func (d *decisions) completeDeleted(p, last *catalog.Package) {
 		last.Events = d.lastTokens(p, last.Events)
 	}
 
-	isShortened := strings.Contains(d.last[catalog.Ref{Kind: catalog.KindPackage, ID: p.ID}].Before, `"omitted_bytes":`)
-	if isShortened && len(d.updatesOf(p)) > 0 {
-		d.noteNotKept("always_proxy or a domain that was set for routes or files of "+nameOf(p), "it was deleted, and is too large for the audit log")
+	// The entry of a large package lacks its longest lists. The entries of its changes have the changed elements.
+	if !strings.Contains(d.last[catalog.Ref{Kind: catalog.KindPackage, ID: p.ID}].Before, `"omitted_bytes":`) {
+		return
+	}
+	last.Index = cmp.Or(last.Index, new(catalog.PythonProject))
+	for _, e := range d.updatesOf(p) {
+		changed := catalog.Package{Index: new(catalog.PythonProject)}
+		if json.Unmarshal([]byte(e.After), &changed) == nil {
+			last.Routes = append(last.Routes, changed.Routes...)
+			last.Index.Files = append(last.Index.Files, changed.Index.Files...)
+		}
 	}
 }
 

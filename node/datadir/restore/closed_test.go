@@ -386,3 +386,17 @@ func TestUnknownTokensOfADeletedPackageStayRevoked(t *testing.T) {
 	assert.Equal(t, &catalog.EventAccess{Restricted: true}, restored.Package("p").Events)
 	assert.Contains(t, strings.Join(notes, "\n"), "until you set access_tokens again")
 }
+
+func TestALargeDeletedPackageKeepsHidingItsOutgoingURL(t *testing.T) {
+	var others strings.Builder
+	for i := range 100 {
+		fmt.Fprintf(&others, ", {incoming_path: /%d, outgoing_url: 'https://o.test/%s'}", i, strings.Repeat("x", 1000))
+	}
+	file := "packages: [{name: p, id: p, type: file, routes: [{incoming_path: /p, outgoing_url: 'https://o.test/p?sig=secret', %s}" + others.String() + "]}]"
+	backup := applied(t, newCluster(t, catalog.Format), fmt.Sprintf(file, ""))
+
+	restored, _ := keepDecisions(backup, applied(t, applied(t, backup, fmt.Sprintf(file, "always_proxy: true")), ""), time.Now())
+
+	assert.True(t, restored.Package("p").Routes[0].AlwaysProxy)
+	assert.False(t, restored.Package("p").Routes[1].AlwaysProxy)
+}

@@ -57,7 +57,7 @@ var nouns = map[noun]string{
 		"apikey accesskey secretkey privatekey licensekey licencekey resetkey masterkey adminkey authkey appkey accountkey " +
 		"signingkey encryptionkey subscriptionkey sshkey deploykey",
 	countable: "token pass",
-	plural:    "secrets credentials tokens apikeys privatekeys",
+	plural:    "secrets credentials tokens apikeys accesskeys privatekeys",
 }
 
 var (
