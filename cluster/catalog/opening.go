@@ -57,7 +57,7 @@ var OpeningKeys = []OpeningKey{
 	opening("routes.always_proxy", stays, "routes of %s keep always_proxy, which hides their outgoing URLs", keepProxied),
 	opening("routes.domain", stays, "routes of %s stay off the domains from which they were taken", keepRouteDomains),
 	opening("files.domain", stays, "files of %s stay off the domains from which they were taken", keepFileDomains),
-	opening("token_hashes", stays, "%s accepts events only with the tokens that it had last", keepRestricted),
+	opening("token_hashes", stays, "%s accepts no token that it had dropped or lacked; check its access_tokens", keepRestricted),
 	opening("public_page", closes, "the page about the data that %s collects stays off", ofTelemetry(keepUnpublished)),
 	opening("variables", stays, "%s still doesn't record the variables that were dropped", ofTelemetry(keepDeclared)),
 	opening("installation_id", stays, "%s keeps the installation_id that it had last", ofTelemetry(keepInstallationID)),

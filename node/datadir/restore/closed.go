@@ -15,9 +15,21 @@ import (
 // doesn't descend from the backup's, as after a restore of an older backup or on a new server, so its older values say nothing.
 func keepClosedKeys(restored, other *catalog.View, since, now time.Time) (_ *catalog.View, notes []string) {
 	d := newDecisions(restored, other, now)
-	d.since = since
+	d.recent = map[catalog.Ref][]*catalog.AuditEntry{}
+	for e := range other.AuditAfter(0) {
+		if ref := (catalog.Ref{Kind: e.Kind, ID: e.ID}); !e.Time.Before(since) && e.Actor != restoreActor {
+			d.recent[ref] = append(d.recent[ref], e)
+		}
+	}
+
 	d.keepPublishingClosed()
 	return d.store.View(), d.notes
+}
+
+// isOutdated reports whether an object of the later catalog may be older than the backup's.
+func (d *decisions) isOutdated(later any) bool {
+	ref, _ := catalog.RefOf(later)
+	return d.recent != nil && d.recent[catalog.Ref{Kind: ref.Kind, ID: ref.ID}] == nil
 }
 
 // keepPublishingClosed keeps the closed values of organizations, packages and collections. These may have been created again, under
@@ -45,9 +57,8 @@ func keepClosed[T any](d *decisions, object, later *T, name string) {
 		return
 	}
 	ref, _ := catalog.RefOf(object)
-	_, meta := catalog.RefOf(later)
 	staysDeleted := d.backup.Object(ref.Kind, ref.ID) != nil && d.store.View().Object(ref.Kind, ref.ID) == nil
-	if staysDeleted || meta.UpdatedAt.Before(d.since) {
+	if staysDeleted || d.isOutdated(later) {
 		return
 	}
 
@@ -89,15 +100,13 @@ func lastState[T any](d *decisions, object *T) *T {
 	if end == nil || json.Unmarshal([]byte(end.Before), last) != nil {
 		return nil
 	}
-	_, meta := catalog.RefOf(last)
-	meta.UpdatedAt = end.Time
 	return last
 }
 
 // keepPackageClosed keeps the closed values of a package, and those of the later packages that have taken its name or its URLs.
 func (d *decisions) keepPackageClosed(p *catalog.Package, successors map[routeURL]*catalog.Package) {
-	last := lastState(d, p)
-	if last != nil && d.later.Package(p.ID) == nil {
+	last, isDeleted := lastState(d, p), d.later.Package(p.ID) == nil
+	if last != nil && isDeleted {
 		d.completeDeleted(p, last)
 		keepClosed(d, p, last, nameOf(p))
 		last = nil
@@ -107,18 +116,47 @@ func (d *decisions) keepPackageClosed(p *catalog.Package, successors map[routeUR
 	if namesake := d.later.PackageByName(p.Owner, p.Type, p.Name); namesake != nil && d.backup.Package(namesake.ID) == nil {
 		others = append(others, namesake)
 	}
-	for _, url := range urlsOf(p) {
-		others = append(others, successors[url])
+	if isDeleted { // a package that only has given a route away speaks for itself
+		for _, url := range urlsOf(p) {
+			others = append(others, successors[url])
+		}
 	}
 
 	for _, other := range slices.Compact(others) {
-		// Somebody may create a deleted package again in a hurry, with only its routes. That is no decision to end its other downloads.
 		if other != nil && !other.CreatedAt.Equal(p.CreatedAt) {
-			other = new(*other)
-			other.Installer, other.Apt, other.RPM = p.Installer, p.Apt, p.RPM
+			other = d.asSuccessor(p, *other)
 		}
 		keepClosed(d, p, other, nameOf(p))
 	}
+}
+
+// asSuccessor returns what a package that was created in place of p has decided. Somebody may have created it in a hurry or from
+// an old file, so it decides nothing by lacking a key that a file may leave out.
+func (d *decisions) asSuccessor(p *catalog.Package, other catalog.Package) *catalog.Package {
+	other.Installer, other.Apt, other.RPM = p.Installer, p.Apt, p.RPM
+	if len(other.Notes) == 0 {
+		other.Notes = p.Notes
+	}
+	if t := other.TelemetrySettings(); !t.Declared && len(t.Variables) == 0 && t.InstallationID == "" {
+		own := p.TelemetrySettings()
+		own.PublicPage = t.PublicPage
+		other.Telemetry = catalog.TelemetryChange{}.Apply(own)
+	}
+
+	// Nothing tells whether the tokens of an applied file are newer than the backup's, or were revoked before it.
+	wereReplaced := slices.ContainsFunc(d.recent[catalog.Ref{Kind: catalog.KindPackage, ID: other.ID}], changesTokens)
+	if d.recent != nil && !wereReplaced && p.Events != nil && p.Events.Restricted && other.Events != nil {
+		other.Events = new(*other.Events)
+		other.Events.TokenHashes = slices.DeleteFunc(slices.Clone(other.Events.TokenHashes), func(hash string) bool {
+			return !slices.Contains(p.Events.TokenHashes, hash)
+		})
+	}
+	return &other
+}
+
+// changesTokens reports whether an entry changes who can post to an existing package.
+func changesTokens(e *catalog.AuditEntry) bool {
+	return e.Before != "" && (strings.Contains(e.After, `"events":`) || slices.Contains(e.Secrets, "events.token_hashes"))
 }
 
 // routeURL is where a route is served.
@@ -153,7 +191,7 @@ func (d *decisions) newPackagesByURL() map[routeURL]*catalog.Package {
 
 // completeDeleted adds to the last state of a restored package what the entry of its deletion lacks.
 func (d *decisions) completeDeleted(p, last *catalog.Package) {
-	if last.UpdatedAt.Before(d.since) {
+	if d.isOutdated(last) {
 		return
 	}
 	if last.Events != nil {
@@ -205,9 +243,6 @@ func (d *decisions) lastTokens(p *catalog.Package, audited *catalog.EventAccess)
 	}
 
 	// Catalogs of format 13 only tell whether the tokens were changed. Any of them may have been revoked then.
-	changesTokens := func(e *catalog.AuditEntry) bool {
-		return strings.Contains(e.After, `"events":`) || slices.Contains(e.Secrets, "events.token_hashes")
-	}
 	if !audited.Restricted || !slices.ContainsFunc(d.updatesOf(p), changesTokens) {
 		return p.Events
 	}

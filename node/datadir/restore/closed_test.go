@@ -353,6 +353,36 @@ func TestAnotherCatalogCountsWithItsChangesAfterTheBackup(t *testing.T) {
 	assert.Nil(t, restored.Package("p").Events, "after an earlier change, as on an old disk image")
 }
 
+func TestAnOldFileOnANewServerRevivesNoTokenAndClosesNothingByOmission(t *testing.T) {
+	backup := applied(t, newCluster(t, catalog.Format), fmt.Sprintf(eventEntry, "id: p, access_tokens: [kept, fresh], installation_id: id"))
+	other := applied(t, newCluster(t, catalog.Format), fmt.Sprintf(eventEntry, "access_tokens: [kept, leaked]"))
+
+	restored, _ := keepClosedKeys(backup, other, time.Time{}, time.Now())
+
+	assert.Equal(t, exported(t, applied(t, backup, fmt.Sprintf(eventEntry, "access_tokens: [kept]"))), exported(t, restored))
+}
+
+func TestWhatAnEarlierRestoreHasWrittenIsNoDecision(t *testing.T) {
+	monday := applied(t, newCluster(t, catalog.Format), fmt.Sprintf(fileEntry, "id: p, listed: true"))
+	tuesday := applied(t, monday, fmt.Sprintf(fileEntry, "listed: false, installer: true"))
+	backupTime := time.Now()
+	wrong, _ := keepDecisions(monday, tuesday, backupTime.Add(time.Hour))
+
+	restored, notes := keepClosedKeys(tuesday, wrong, backupTime.Add(time.Minute), time.Now())
+
+	assert.NotNil(t, restored.Package("p").Installer)
+	assert.Empty(t, notes)
+}
+
+func TestMovingOneRouteAwayClosesNothingOfItsFormerPackage(t *testing.T) {
+	backup := applied(t, newCluster(t, catalog.Format), "packages: [{name: p, id: p, type: event, routes: [{incoming_path: /p}, {incoming_path: /ci}]}]")
+	later := applied(t, backup, "packages: [{name: p, type: event, incoming_path: /p}, {name: ci, type: event, incoming_path: /ci, access_tokens: [ci]}]")
+
+	restored, _ := keepDecisions(backup, later, time.Now())
+
+	assert.Nil(t, restored.Package("p").Events)
+}
+
 func TestADeletedCredentialServesNoPrivateImages(t *testing.T) {
 	backup := after(t, lastNight(t), catalog.Put(operations["credential serve_private"](true)))
 

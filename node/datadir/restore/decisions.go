@@ -37,8 +37,9 @@ type decisions struct {
 	last   map[catalog.Ref]*catalog.AuditEntry // the later catalog's last entry for each object
 	notes  []string
 
-	// since is the time before which the changes of the later catalog don't count. It is zero if that descends from the backup's.
-	since time.Time
+	// recent has what people have changed in the later catalog after the backup. It is nil if that catalog descends from the
+	// backup's, because all of it counts then.
+	recent map[catalog.Ref][]*catalog.AuditEntry
 }
 
 func newDecisions(restored, later *catalog.View, now time.Time) *decisions {
