@@ -16,7 +16,7 @@ func IsSecret(name, value string) bool {
 	case n.noun == noSecret, isSetting(value):
 		return false
 	case n.noun == mentioned:
-		return len(value) >= minRandomBytes && !strings.ContainsAny(value, " /") && looksRandom(value)
+		return IsRandom(value)
 	case n.noun == plural:
 		return !n.isMeasured && !isAmount(value)
 	case n.noun == countable:
@@ -25,13 +25,18 @@ func IsSecret(name, value string) bool {
 	return true
 }
 
+// IsRandom reports whether a value is long and random enough to be a secret, whatever its name.
+func IsRandom(value string) bool {
+	return len(value) >= minRandomBytes && !strings.ContainsAny(value, " /") && looksRandom(value)
+}
+
 // NamesSecret reports whether some value makes a variable with the name a secret.
 func NamesSecret(name string) bool { return readSecretName(name).noun != noSecret }
 
 var (
 	// isSetting matches flags, small numbers and versions, as in has_password=true, pass=412 and dependencies.pyjwt=2.9.0.
 	isSetting = regexp.MustCompile(`^(?i:true|false|yes|no|y|n|on|off|ok|none|null|enabled|disabled|auto|default|set|unset|` +
-		`\d{0,3}|[v^~]?\d{1,4}\.\d{1,3}\.\d{1,3})$`).MatchString
+		`\d{0,3}|[v^~<>=]{0,2}\d{1,3}\.\d{1,2}|[v^~<>=]{0,2}\d{1,4}\.\d{1,3}\.\d{1,3}(?:[-+][\w.]{1,12})?)$`).MatchString
 
 	isAmount      = regexp.MustCompile(`^-?[\d.]+$`).MatchString
 	isShare       = regexp.MustCompile(`^\d{1,3}\.\d+$`).MatchString
@@ -43,7 +48,7 @@ type noun int
 
 const (
 	noSecret  noun = iota
-	mentioned      // a secret's noun comes before other words, as in token_type and api_key_openai, so only a random value is one
+	mentioned      // a secret's noun comes before other words, as in secret_santa and api_key_openai, so only a random value is one
 	secret         // such as password
 	countable      // a secret, or something that programs count, such as a test's pass
 	plural         // a list of secrets, or their number
@@ -71,9 +76,9 @@ var (
 	measuring = setOf("test tests spec specs check checks case cases suite suites result results summary stats " +
 		"count total num max min per first time usage input output prompt")
 
-	// attributes are the members of a secret that only describe it, as in token.type.
+	// attributes only describe a secret, as in token.type and token_expires_at.
 	attributes = setOf("type kind name version count total length size alg algorithm policy provider backend engine helper source method mode " +
-		"scope scopes model used usage limit input output cached ttl")
+		"scope scopes model used usage limit input output cached ttl at time date expires commit")
 )
 
 // secretName is what a name says about its value.
@@ -91,8 +96,8 @@ func readSecretName(name string) (n secretName) {
 	for i := last; i >= 0 && n.noun <= mentioned; i-- {
 		found := nounAt(&words, i)
 		switch {
-		case found == noSecret:
-		case i == last, words.list[i].endsMember && !attributes[string(words.text(last))]:
+		case found == noSecret, i < last && attributes[string(words.text(last))]:
+		case i == last, words.list[i].endsMember:
 			n.noun = found
 		default:
 			n.noun = mentioned
@@ -164,10 +169,13 @@ var namedValues = []struct {
 	signs   []string
 	pattern *regexp.Regexp
 }{
-	{[]string{"--"}, regexp.MustCompile(`--([\w-]+)[= ]["']?(-?[^\s"'-][^\s"']*)`)},       // an option
-	{[]string{"="}, regexp.MustCompile(`(?:^|[\s"'])([A-Za-z_]\w*)=["']?([^\s"'&]+)`)},    // an environment variable
-	{[]string{`":`, `':`, `" :`}, regexp.MustCompile(`([\w.-]+)["']\s*:\s*["']([^"']+)`)}, // a member in JSON
+	{[]string{"--"}, regexp.MustCompile(`--([\w-]+)[= ]["']?(-?[^\s"'-][^\s"']*)`)},             // an option
+	{[]string{"="}, regexp.MustCompile(`(?:^|[\s"']|-\w+=)([A-Za-z_][\w.]*)=["']?([^\s"'&]+)`)}, // an assignment
+	{[]string{`":`, `':`, `" :`}, regexp.MustCompile(`([\w.-]+)["']\s*:\s*["']([^"']+)`)},       // a member in JSON
 }
+
+// ordinaryInTexts are the nouns that messages and commands often assign something harmless to, as in pass=1500 and PWD=/src.
+var ordinaryInTexts = setOf("pass token PWD")
 
 // HasSecret reports whether a variable is a secret, or has one in a command line or in JSON that a program reports as one text.
 func HasSecret(name, value string) bool {
@@ -177,7 +185,8 @@ func HasSecret(name, value string) bool {
 
 	isSecret := func(found []string) bool {
 		isFlag := strings.HasPrefix(found[1], "no-") // what follows it is no value
-		return !isFlag && IsSecret(found[1], found[2])
+		isOrdinary := ordinaryInTexts[found[1]] && !strings.HasPrefix(found[0], "--") && strings.Contains(found[0], found[1]+"=")
+		return !isFlag && IsSecret(found[1], found[2]) && (!isOrdinary || IsRandom(found[2]))
 	}
 	for _, form := range namedValues {
 		hasSign := slices.ContainsFunc(form.signs, func(sign string) bool { return strings.Contains(value, sign) })

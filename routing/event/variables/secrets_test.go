@@ -42,6 +42,8 @@ func TestHarmlessVariablesAreNoSecrets(t *testing.T) {
 		"time_to_first_token=1523 cost_per_token=0.00002 tests.pass=412 tests.pass=52981 testsPass=52981 pass=17 passed=all bypass=cache " +
 		"password_policy=strict password.policy=strict has_password=true require_password=no api_key_enabled=yes auth_type=api-key " +
 		"dependencies.jsonwebtoken=9.0.2 max_tokens=4k use_jwt=enabled credential.helper=osxkeychain pass=0.95 hash=a1 old=a1 " +
+		"token_expires_at=2026-01-09T18:09:06Z token_model=Qwen2.5-Coder-32B-Instruct dependencies.pyjwt=2.9 dependencies.pyjwt=>=2.8.0 " +
+		"dependencies.jsonwebtoken=9.0.0-beta.1 " +
 		"crash_signature=SIGSEGV crash.signature=SIGSEGV signature_algorithm=rsa secretary=kim author_name=kim session_id=a1 =a 7=a") {
 		name, value, _ := strings.Cut(variable, "=")
 		assert.False(t, IsSecret(name, value), variable)
@@ -58,7 +60,13 @@ func TestSecretsAreFoundInCommandLinesAndJSON(t *testing.T) {
 		`{'password': 'two words'}`:             true,
 		`{"cmd": "keytool --storepass s3cret"}`: true,
 		"NPM_TOKEN=Hq7vLm npm publish":          true,
+		"--set db.password=s3cret":              true,
+		"--env=DB_PASSWORD=s3cret":              true,
+		"token=Hq7vLm2Xc9RbT4wZk8Nd":            true,
 
+		"pass=1500 fail=3":                     false,
+		"parse error: token=EOF":               false,
+		"make test PWD=/src":                   false,
 		"--bypass cache --max-tokens 4096":     false,
 		"--token --verbose --no-secrets src":   false,
 		`{"key": "blue", "password": "false"}`: false,
