@@ -33,6 +33,7 @@ func TestScreenJudgesAFileInEveryEncoding(t *testing.T) {
 		{"packages:\n" + large("- {name: p}\n"), "", ""},
 		{"%YAML 1.1\n# a: b\n--- !!map\n'x-my anchors':\n" + large("- 1\n") + "packages: []", "", ""},
 		{large("# a comment\n") + "{ # flow\n  \"owner\" : acme, packages: [{name: p,\ntype: npm}]}", "", ""},
+		{large("# generated\n") + `{"packages":[{"name":"p"}]}`, "", ""},
 		{"pakages:\n" + large("- {name: p}\n"), `did you mean "packages"`, `did you mean "packages"`},
 		{"rules:\n" + large("- {type: x}\n"), "manifest", "manifest"},
 		{"[" + large(`{"packages": 1},`) + "{}]", noCatalog, noCatalog},

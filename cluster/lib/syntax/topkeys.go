@@ -54,7 +54,7 @@ var (
 	beforeContent = regexp.MustCompile(`^(?:\s|---|\.\.\.|[!&]\S*|\{\s*\}?)*`)
 
 	// keyOfLine captures the key with which a line begins, without its quotes.
-	keyOfLine = regexp.MustCompile(`^["']?([^\s"'#:,\[\]{}-][^"']*?)["']?\s*:(?:\s|$)`)
+	keyOfLine = regexp.MustCompile(`^["']?([^\s"'#:,\[\]{}-][^"']*?)(?:["']\s*:|\s*:(?:\s|$))`)
 )
 
 // topKeysOfYAML yields the first key of each document, and then the keys that aren't indented.
