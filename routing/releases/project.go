@@ -325,6 +325,9 @@ var (
 // MaxPage is the size of the largest feed or page of releases that is read, in bytes.
 const MaxPage = 4 << 20
 
+// ErrForbidden is returned by [Project.Marked]. Buckets answer so for any path that they lack.
+var ErrForbidden = errors.New("the host answered 403")
+
 // Marked returns the tag of the release that the host calls the latest, or "" if the host marks no release.
 func (p Project) Marked(ctx context.Context, client *origin.Client) (tag string, err error) {
 	at := p.Page() + "/latest"
@@ -346,7 +349,7 @@ func (p Project) Marked(ctx context.Context, client *origin.Client) (tag string,
 	case tag != "":
 		return tag, nil
 	case resp.StatusCode == http.StatusForbidden:
-		return "", fmt.Errorf("the host answered %d", resp.StatusCode)
+		return "", ErrForbidden
 	}
 	return "", Failure(resp.StatusCode) // for example, an empty list of releases
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/tools/paste"
@@ -75,7 +76,8 @@ func (s *handler) withoutReleases(found *paste.Found, err error) (*paste.Found, 
 	// Only the host's answer tells a repository from a file.
 	refused, _ := errors.AsType[*webapi.RefusedError](err)
 	hasFailed := refused != nil && (refused.Status >= http.StatusInternalServerError || refused.Status == http.StatusTooManyRequests)
-	isNoForge := errors.Is(err, webapi.ErrMissing) || errors.Is(err, webapi.ErrFormat) && !hasFailed
+	isDenied := errors.Is(err, releases.ErrForbidden) || errors.Is(err, origin.ErrPrivateAddress) // trying again can't help
+	isNoForge := isDenied || errors.Is(err, webapi.ErrMissing) || errors.Is(err, webapi.ErrFormat) && !hasFailed
 	if !found.Project.IsCertain && isNoForge {
 		return found, projectForm{Notice: "No releases were found at this URL, so it is treated as one file. " +
 			"If it is a repository, check that it is public, or paste the URL of a released file."}

@@ -106,3 +106,13 @@ func TestARepositoryThatCannotBeReadGetsNoGuessedRoute(t *testing.T) {
 			"https://github.com/acme/rocket/releases/latest/download/rocket.tgz")
 	}
 }
+
+func TestAFileAtABucketCanBePasted(t *testing.T) {
+	s := open(t, func(o *fake.World) {
+		o.Manage.Releases = func(context.Context, releases.Project, func([]releases.Release) bool) ([]releases.Release, error) {
+			return nil, releases.ErrForbidden
+		}
+	}).as(fake.Member)
+
+	s.see("/packages/new?paste=https://dl.acme.test/linux-amd64/rocket").want("treated as one file", "Create package")
+}
