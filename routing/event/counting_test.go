@@ -167,3 +167,13 @@ func TestKnownType(t *testing.T) {
 		}
 	}
 }
+
+func TestChecksumsAsPeopleNameThem(t *testing.T) {
+	for name := range strings.FieldsSeq("SHA2-256SUMS SHA2-512SUMS.sig SHA3-256SUMS SHA-256SUMS.txt sha_512sums SHA256SUMS_linux SUMS rocket.tgz.sha " +
+		"rocket.tgz.sha-256 rocket.sha2 rocket.sfv checksums_hashes_order rocketchecksums.txt rocket.cksum") {
+		assert.Equal(t, Companion, FileReason("/1.2/"+name, "curl"), name)
+	}
+	for name := range strings.FieldsSeq("shadowsocks-linux rocket-sha-1a2b3c4.tgz rocket-git-sha sha256-tool.zip opossums checksums-1.2.tar.gz") {
+		assert.Empty(t, FileReason("/1.2/"+name, "curl"), name)
+	}
+}

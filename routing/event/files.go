@@ -3,6 +3,7 @@ package event
 import (
 	"net/url"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -69,7 +70,7 @@ func (e *suffixes) trim(name string) string {
 // materials and other metadata that clients fetch together with a file.
 var companions = newSuffixes(
 	".sig", ".sign", ".prov", ".minisig", ".sigzip", ".p7s", ".att",
-	".b3", ".sum", ".hash", ".hash.json", ".cdx.json", ".cdx.xml", "bom.json", ".blockmap", ".blockmap.zip", ".meta4", ".metalink",
+	".b3", ".sum", ".sums", ".sha", ".sha2", ".sfv", ".crc32", ".hash", ".hash.json", ".cdx.json", ".cdx.xml", "bom.json", ".blockmap", ".blockmap.zip", ".meta4", ".metalink",
 	".dsc", ".debian.tar.xz", ".debian.tar.gz", // of a Debian source package, whose upstream archive counts
 	".deploy",                                     // of a ClickOnce application, whose manifest counts
 	".pom", ".module", ".nuspec", ".whl.metadata", // Maven, Gradle, NuGet and Python
@@ -185,8 +186,14 @@ func inIndexFolder(dir, name string) bool {
 	return false
 }
 
+// spelledHash matches the name of a hash function with a separator in it, as in SHA2-256SUMS.
+var spelledHash = regexp.MustCompile(`sha[23]?[-_](1|224|256|384|512)`)
+
 // isCompanion reports whether a lower-case name denotes a file that accompanies a download, such as a signature or a checksum.
 func isCompanion(name string) bool {
+	if strings.Contains(name, "sha") && spelledHash.MatchString(name) {
+		name = spelledHash.ReplaceAllString(name, "sha$1")
+	}
 	if companions.end(strings.TrimSuffix(name, ".txt")) {
 		return true
 	}
@@ -231,6 +238,7 @@ func isSourceOrDocJar(stem string) bool {
 // isChecksumList reports whether a name, in lower case, is like sha256sums-linux.
 func isChecksumList(name string) bool {
 	first, _, _ := strings.Cut(name, "-")
+	first, _, _ = strings.Cut(first, "_")
 	return strings.HasSuffix(first, "sums") && describesFiles(first) && !IsPackage(name)
 }
 
@@ -239,10 +247,10 @@ func isChecksumList(name string) bool {
 func describesFiles(word string) bool {
 	if algorithm, rest, ok := strings.Cut(word, "sum"); ok && strings.Trim(rest, "s0123456789") == "" {
 		switch algorithm {
-		case "check", "sha", "b2", "b3":
+		case "sha", "b2", "b3", "ck":
 			return true
 		}
-		return describesFiles(algorithm)
+		return strings.HasSuffix(algorithm, "check") || word == "sums" || describesFiles(algorithm)
 	}
 	switch strings.TrimSuffix(word, "s") {
 	case "md5", "sha1", "sha224", "sha256", "sha384", "sha512", "sha3", "blake2", "blake2b", "blake3", "digest",
