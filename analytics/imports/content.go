@@ -59,7 +59,8 @@ func (*NeedsKeyError) Error() string { return "the body begins like that of a fi
 // Unwrap makes the client send the body again, if the caller can't.
 func (*NeedsKeyError) Unwrap() error { return ErrRunning }
 
-// checkNeedsKey returns a [NeedsKeyError] if the run has no key, and one of the imports has finished under one.
+// checkNeedsKey returns a [NeedsKeyError] if the run has no key, and one of the imports has finished under one, or if
+// it is a pipe that may repeat lines.
 func (r *run) checkNeedsKey(all knownImports) error {
 	if r.q.ContentKey == nil {
 		return nil
@@ -71,7 +72,7 @@ func (r *run) checkNeedsKey(all knownImports) error {
 			sizes, r.conflict = append(sizes, i.Size), i.ID
 		}
 	}
-	if sizes == nil {
+	if sizes == nil && !r.mayRepeatLines() {
 		return nil
 	}
 

@@ -28,6 +28,7 @@
 package imports
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -59,6 +60,8 @@ var (
 	// ErrDiverged: the body begins with the same lines as an earlier import, but then differs or ends before that
 	// import's last line (HTTP 422).
 	ErrDiverged = errors.New("this file begins like the file of an earlier import, but then differs or is shorter")
+	// ErrRepeats: a pipe has lines of an earlier import after other lines (HTTP 422).
+	ErrRepeats = errors.New("this pipe seems to repeat the lines of an earlier import, which would count twice")
 	// ErrBody: the body is truncated or unreadable. The lines before the error are stored.
 	ErrBody    = errors.New("the request body is incomplete or damaged")
 	errShorter = fmt.Errorf("%w: it is shorter than what was already imported", ErrBody)
@@ -257,6 +260,14 @@ type Request struct {
 	// ContentKey returns the [ContentKey] of a body without a key, when all of it was read. If it is nil, the body
 	// gets no key, and isn't compared with finished imports.
 	ContentKey func() string `json:"-"`
+
+	// IsPipe is true for a body that a shell may have joined from several files. Reread returns its lines once more, after it was held
+	// because of a [NeedsKeyError]. It is nil otherwise.
+	IsPipe bool          `json:"-"`
+	Reread func() Stream `json:"-"`
+
+	// FindServed is [lookup.Store.FindServed] for the lines of an access log, and may change its argument. It may be nil.
+	FindServed func(ctx context.Context, events []*event.Event) (uniqueIDs []string, err error) `json:"-"`
 
 	// Interrupt ends a blocked read of the body. It may be nil.
 	Interrupt func() `json:"-"`

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/tallygate/tallygate/cluster/lib/slicesx"
 	"github.com/tallygate/tallygate/routing/event"
 )
 
@@ -246,6 +248,10 @@ func (r *run) addLine(line Line, ids *eventIDs) {
 
 // storeStream makes the batch durable.
 func (r *run) storeStream() error {
+	if err := r.dropServed(); err != nil {
+		return err
+	}
+
 	knownParts := len(r.tally.parts)
 	events, err := r.settle()
 	if err != nil {
@@ -283,6 +289,32 @@ func (r *run) storeStream() error {
 			return errors.Join(err, event.ErrUnavailable)
 		}
 	}
+	return nil
+}
+
+// dropServed takes the requests that the gateway has recorded itself out of the batch. The log of its proxy has them too.
+func (r *run) dropServed() error {
+	if r.q.FindServed == nil || len(r.batch) == 0 {
+		return nil
+	}
+
+	var found []string
+	err := r.retry(func(ctx context.Context) (err error) {
+		found, err = r.q.FindServed(ctx, slicesx.Map(r.batch, func(e entry) *event.Event { return e.Event }))
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrNoStore, err)
+	}
+
+	isServed := slicesx.Set(found)
+	r.batch = slices.DeleteFunc(r.batch, func(e entry) bool {
+		if isServed[e.UniqueID] && !e.retracts {
+			r.pending.Imported--
+			r.tally.sum.LeftOut[Served]++
+		}
+		return isServed[e.UniqueID]
+	})
 	return nil
 }
 

@@ -36,6 +36,9 @@ type Summary struct {
 // Repeated is the reason in [Summary.LeftOut] for a line that shares its unique ID with another line of the body.
 const Repeated = "repeated"
 
+// Served is the reason in [Summary.LeftOut] for a logged request that the gateway has recorded itself.
+const Served = "served"
+
 // withoutPaths returns a copy of the summary without the unmatched paths, which come from the text of the lines. s may be nil.
 func (s *Summary) withoutPaths() *Summary {
 	if s == nil {

@@ -28,10 +28,13 @@ func (q lookupRequest) run(ctx context.Context, own *Queries, _ io.Writer) (any,
 		return own.Lookup.ImportRecords(ctx, q.Query)
 	case "count":
 		return own.Lookup.CountImported(ctx, q.ImportID)
-	case "rows":
+	case "rows", "served":
 		events, err := event.DecodeBatch(q.Events)
 		if err != nil {
 			return nil, err
+		}
+		if q.Method == "served" {
+			return own.Lookup.FindServed(ctx, events)
 		}
 		return own.Lookup.FindRows(ctx, events)
 	}
@@ -46,6 +49,11 @@ func (r *Remote) ImportRecords(ctx context.Context, q lookup.Query) (lookup.Reco
 // FindRows implements [lookup.Store].
 func (r *Remote) FindRows(ctx context.Context, events []*event.Event) ([]lookup.Row, error) {
 	return answer[[]lookup.Row](ctx, r, io.Discard, lookupRequest{Method: "rows", Events: event.AppendBatch(nil, events)})
+}
+
+// FindServed implements [lookup.Store].
+func (r *Remote) FindServed(ctx context.Context, events []*event.Event) ([]string, error) {
+	return answer[[]string](ctx, r, io.Discard, lookupRequest{Method: "served", Events: event.AppendBatch(nil, events)})
 }
 
 // CountImported implements [lookup.Store].

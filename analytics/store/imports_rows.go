@@ -142,14 +142,19 @@ func onDaysOfUniqueIDs(ctx context.Context, db database, wanted []*Row) (string,
 // inSecondsOf returns a condition for the rows in the same second as a wanted row. It ignores fractions of a second, because
 // another program may have dropped them from an export.
 func inSecondsOf(_ context.Context, _ database, wanted []*Row) (string, error) {
-	seconds := slicesx.Map(wanted, func(r *Row) int64 { return time.UnixMicro(r.order.time).Truncate(time.Second).UnixMicro() })
+	return inSeconds(slicesx.Map(wanted, func(r *Row) time.Time { return time.UnixMicro(r.order.time) })), nil
+}
+
+// inSeconds returns a condition for the rows in the same second as one of the times, of which there must be some.
+func inSeconds(times []time.Time) string {
+	seconds := slicesx.Map(times, func(t time.Time) int64 { return t.Truncate(time.Second).UnixMicro() })
 	slices.Sort(seconds)
 	seconds = slices.Compact(seconds)
 
 	end := seconds[len(seconds)-1] + time.Second.Microseconds()
 	list := slicesx.Join(seconds, ",", func(us int64) string { return strconv.FormatInt(us, 10) })
 	return "e.time >= " + timestamp(seconds[0]) + " AND e.time < " + timestamp(end) +
-		" AND epoch_us(date_trunc('second', e.time)) IN (SELECT unnest('[" + list + "]'::BIGINT[]))", nil
+		" AND epoch_us(date_trunc('second', e.time)) IN (SELECT unnest('[" + list + "]'::BIGINT[]))"
 }
 
 // compare describes a stored row to the importer, including whether it differs from the wanted row.

@@ -194,6 +194,7 @@ var leftOutTexts = map[string]string{
 	routing.OptedOut:   "the client asked not to be tracked",
 	routing.NoEvent:    "nothing to record, such as a registry's login, or events in a request's body",
 	imports.Repeated:   "the same line or ID occurs earlier, and counts once",
+	imports.Served:     "the gateway has answered and recorded them itself",
 	wire.NoRequest:     "not a request",
 	wire.Expired:       "older than --retention or in a sealed month, and the totals of the day are final",
 }

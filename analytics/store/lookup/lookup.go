@@ -18,9 +18,16 @@ type Store interface {
 	// or pixel if they share the unique ID, the event ID, or both time and line number.
 	FindRows(ctx context.Context, events []*event.Event) ([]Row, error)
 
+	// FindServed returns the unique IDs of those events of an access log that a gateway has recorded itself. Each recorded request
+	// stands for one line. There must be at least one event.
+	FindServed(ctx context.Context, events []*event.Event) (uniqueIDs []string, err error)
+
 	// CountImported returns the number of an import's rows, by [event.Event.Subject].
 	CountImported(ctx context.Context, importID string) (map[string]int64, error)
 }
+
+// ServedWithin is how far the time in a proxy's log may be from the time at which the gateway recorded the same request.
+const ServedWithin = 5 * time.Second
 
 // Query selects the imports that an owner has made, and all imports into the packages and pixels that belong to the owner today.
 type Query struct {

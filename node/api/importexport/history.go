@@ -115,8 +115,11 @@ func (h *Handler) addHistory(ctx context.Context, q *imports.Request, view *cata
 		return nil
 	}
 
-	// The lines of an access log are deduplicated by their IDs alone, so a log can be imported while the analytics
-	// nodes are down.
+	if q.AccessLog {
+		q.FindServed = h.findServed
+	}
+
+	// The lines of access logs are told from each other by their IDs alone, which needs no store.
 	needsStore := !q.DryRun && (!q.AccessLog || len(q.Undone) > 0)
 
 	query := lookup.Query{Owners: view.NamesOf(q.Owner), Target: q.Target, ID: q.Appends, KeyID: imports.KeyID(q.Key)}

@@ -80,6 +80,7 @@ func (h *Handler) importInto(w http.ResponseWriter, r *http.Request, to artifact
 		return err
 	}
 
+	q.IsPipe = q.Key == "" && r.Header.Get("Content-Type") == wire.ImportMedia
 	q.Interrupt, q.Size = body.interrupt, func() int64 { return in.size }
 	showsProgress := query.Get(progressParam) == "true"
 	if showsProgress && !q.DryRun {
@@ -195,6 +196,9 @@ func respondToImport(w http.ResponseWriter, state wire.Import, err error) error 
 	case errors.Is(err, imports.ErrDiverged):
 		return refuse(http.StatusUnprocessableEntity, "different-file", imports.ErrDiverged.Error()+": "+state.ID+"; if that import was interrupted, "+
 			"finish it first; to import all lines of this file, including those in common, send it with a new "+wire.KeyHeader+" or --key")
+	case errors.Is(err, imports.ErrRepeats):
+		return refuse(http.StatusUnprocessableEntity, "repeated-lines", imports.ErrRepeats.Error()+": "+state.ID+"; nothing was stored; "+
+			"name the files instead of joining them, and first undo that import if it had several; if all lines are new, give --key")
 	case errors.Is(err, imports.ErrAway):
 		return nodeAway()
 	case errors.Is(err, event.ErrUnavailable):

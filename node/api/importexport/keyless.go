@@ -46,6 +46,18 @@ func (h *Handler) runAsFile(
 	if q.Key, q.Continues, err = imports.ContentKeys(held.Open(), need.Sizes); err != nil {
 		return imports.Import{}, err
 	}
-	*in = upload{from: held.Open(), charset: in.charset, lines: h.newLines(q.Owner, to, h.newClosedDays(ctx))}
+
+	charset := in.charset
+	reopen := func() *upload {
+		return &upload{from: held.Open(), charset: charset, lines: h.newLines(q.Owner, to, h.newClosedDays(ctx))}
+	}
+	if q.IsPipe {
+		q.Reread = func() imports.Stream {
+			again := reopen()
+			_ = again.open() // the import has opened the same text
+			return imports.Decoded(again, again)
+		}
+	}
+	*in = *reopen()
 	return h.run(ctx, q, in, view, to)
 }

@@ -1,0 +1,53 @@
+package importexport
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/tallygate/tallygate/analytics/store/lookup"
+	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/cluster/lib/loop"
+	"github.com/tallygate/tallygate/cluster/lib/timex"
+	"github.com/tallygate/tallygate/routing/destination"
+	"github.com/tallygate/tallygate/routing/event"
+)
+
+// recordedWithin is how long a gateway may hold a request back, for its destination's verdict or for the platform of a pull.
+const recordedWithin = destination.Wait + time.Second
+
+// findServed implements [imports.Request.FindServed]. Only lines that a gateway could have answered need a store, so that
+// the history from before the gateway is imported quickly, and while the analytics nodes are down.
+func (h *Handler) findServed(ctx context.Context, events []*event.Event) ([]string, error) {
+	view, now := h.opts.View(), h.opts.Now()
+	events = slices.DeleteFunc(events, func(e *event.Event) bool {
+		return e.Time.After(now.Add(lookup.ServedWithin)) || !couldServe(view.Package(e.PackageID), e)
+	})
+	if len(events) == 0 {
+		return nil, nil
+	}
+
+	var latest time.Time
+	for _, e := range events {
+		latest = timex.Latest(latest, e.Time)
+	}
+	if err := loop.Sleep(ctx, min(latest.Add(recordedWithin).Sub(now), recordedWithin)); err != nil {
+		return nil, err
+	}
+	if err := h.opts.Stores.AwaitLookup(ctx); err != nil {
+		return nil, err
+	}
+	return h.store().FindServed(ctx, events)
+}
+
+// couldServe reports whether a gateway could have given the logged answer for a package. p is nil for a pixel, and for a new image
+// of a collection.
+func couldServe(p *catalog.Package, e *event.Event) bool {
+	if p == nil {
+		return true
+	}
+
+	answersItself := func(r catalog.Route) bool { return r.AlwaysProxy || r.OutgoingURL == nil }
+	isPossible := e.Status/100 == 3 || p.Type != catalog.File || slices.ContainsFunc(p.Routes, answersItself)
+	return isPossible && e.Time.After(p.CreatedAt.Add(-lookup.ServedWithin))
+}
