@@ -106,7 +106,7 @@ func (n *gatewayLayer) newRoutes(images *container.Handler, index *python.Handle
 		SmallFiles:     smallfile.New(n.origins.Transport(), n.component("files")),
 		Latest:         n.latest,
 		Releases:       n.releases.lists,
-		Missing:        n.newMissingFiles(),
+		Destinations:   n.newDestinations(),
 		Repositories:   n.releases.repositories,
 		Base:           base,
 		BaseServes:     func(r *http.Request) bool { return baseServes(base, r) },

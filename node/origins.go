@@ -8,7 +8,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/rpc"
-	"github.com/tallygate/tallygate/routing/missing"
+	"github.com/tallygate/tallygate/routing/destination"
 	"github.com/tallygate/tallygate/routing/origin"
 )
 
@@ -41,15 +41,15 @@ func (n *gatewayLayer) destinationTester() *filecheck.Tester {
 	})
 }
 
-// newMissingFiles returns what asks hosts about requested files that no release lists, or nil if files aren't checked.
-func (n *gatewayLayer) newMissingFiles() *missing.Files {
+// newDestinations returns what asks hosts about the URLs of redirects, or nil if files aren't checked.
+func (n *gatewayLayer) newDestinations() *destination.Verdicts {
 	if !n.settings.CheckFiles {
 		return nil
 	}
 
-	files := missing.New(n.origins.Transport())
-	n.stack.Push("downloads of doubtful files", files.Close)
-	return files
+	verdicts := destination.New(n.origins.Transport())
+	n.stack.Push("downloads that wait for their destination", verdicts.Close)
+	return verdicts
 }
 
 // checkFiles is a duty of the leader.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
+	"github.com/tallygate/tallygate/routing/destination"
 	"github.com/tallygate/tallygate/routing/routingtest"
 )
 
@@ -55,9 +56,14 @@ func benchGateway(tb testing.TB) *routing.Gateway {
 	opts.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	opts.Node = "node-1"
 	opts.Region = "eu"
+	opts.Destinations = destination.New(routingtest.Transport(func(http.ResponseWriter, *http.Request) {}))
 
 	g, err := routing.New(opts)
 	require.NoError(tb, err)
+
+	// Let the verdict be known.
+	g.ServeHTTP(&discardWriter{header: http.Header{}}, benchRequest())
+	require.NoError(tb, opts.Destinations.Close(tb.Context()))
 	return g
 }
 

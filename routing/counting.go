@@ -15,7 +15,7 @@ import (
 // reasonOfFile returns why the served file doesn't count as a download for this client, or "". The result is an input of
 // [event.Event.SetCountable], which also checks the requested name and the request itself. If the route sets counts, SetCountable
 // ignores the result.
-func (rq *request) reasonOfFile(e *event.Event, file table.File, location string) string {
+func (rq *request) reasonOfFile(e *event.Event, file table.File) string {
 	reason := ""
 	if file.Path != rq.path {
 		reason = event.FileReason(file.Path, e.Client)
@@ -33,13 +33,13 @@ func (rq *request) reasonOfFile(e *event.Event, file table.File, location string
 		return reason
 	case file.Chosen && !rq.asksForArtifact(e, file), !file.Chosen && rq.match.Rule.IsPolled():
 		return event.Index
-	case isScriptAtRoot && isBrowserOrUnknown(e), rq.visitsPage(e, location):
+	case isScriptAtRoot && isBrowserOrUnknown(e):
 		return event.Visit
 	}
 	return ""
 }
 
-// visitsPage reports whether a browser opens a web page of a package that serves builds.
+// visitsPage reports whether a browser opens an address that names no file, in a package that serves builds.
 func (rq *request) visitsPage(e *event.Event, location string) bool {
 	rule := rq.match.Rule
 	return navigates(e, rq.r.Header) && location != "" && rule.MayLeadToPage(rq.path, rq.query, location) && rule.LeavesOutVisits()

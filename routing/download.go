@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/destination"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
 	"github.com/tallygate/tallygate/routing/repeat"
@@ -37,7 +38,7 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 
 	// Whether the file counts depends on the version that the request itself names. So decide that first, and only then fill in
 	// the release that a "latest" link resolves to.
-	pathReason := rq.reasonOfPath(e, file, location, host)
+	pathReason := rq.reasonOfPath(e, file, host)
 	rq.setReleaseOfLatestLink(e, file, location)
 	rq.noteStaleCopy(location)
 	rq.enrich(e, m.Rule, nil, pathReason)
@@ -48,55 +49,54 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 		e.SetCountable(nil, m.Rule.Route.Counts, pathReason) // decide again, ignoring the request's method and range
 	}
 
-	rq.unmaskFalseBrowser(e) // must follow FoldInstallation, which looks for download managers that pose as browsers
+	byContent := routeCounts(m.Rule, false) == nil
+	d := download{file: file.Path, mayBeVisit: e.Countable && byContent && rq.visitsPage(e, location)}
 
-	d := download{file: file.Path}
-	if e.Countable {
-		isScript := isOwnInstallScript(file)
-		d.yieldsToBuild = isScript && routeCounts(m.Rule, false) == nil
-		d.isBuild = !isScript && rq.isBuild(e, file)
-	}
+	rq.unmaskFalseBrowser(e) // must follow FoldInstallation and visitsPage, which also apply to programs that pose as browsers
 
-	if e.Countable && rq.mayBeMissing(location) {
-		g.holdDownload(repeat.CloneEvent(e), d, location)
+	if !e.Countable {
+		g.finishDownload(e, d)
 		return
 	}
-	g.finishDownload(e, d)
+
+	isScript := isOwnInstallScript(file)
+	d.yieldsToBuild = isScript && byContent
+	d.isBuild = !isScript && rq.isBuild(e, file)
+
+	verdict, toAsk := rq.knownVerdict(location)
+	if toAsk != "" {
+		g.holdDownload(repeat.CloneEvent(e), d, rq.question(e, toAsk))
+		return
+	}
+	if verdict.Exists() {
+		g.opts.Destinations.NoteFound(e.EndpointID)
+	}
+	g.judgeDownload(e, d, verdict)
 }
 
-// download is what relates a download to others of the same client.
+// download is what is still needed of a request when its verdict arrives.
 type download struct {
 	file          string // escaped path
 	yieldsToBuild bool   // it is the project's install script, which counts until its build follows
 	isBuild       bool
+	mayBeVisit    bool // it counts only if the destination sends a file
 }
 
-// mayBeMissing reports whether the client was redirected to a file that the list of releases lacks. A mirror or failover origin
-// has the files of the release that the outgoing URL names.
-func (rq *request) mayBeMissing(location string) bool {
-	opts := &rq.gateway.opts
-	if opts.Missing == nil || rq.sentFile {
-		return false
-	}
-	if opts.Releases.Lacks(location) {
-		return true
-	}
-
-	if rq.match.Origins() < 2 {
-		return false
-	}
-	original, _, _ := rq.match.Expand(0) // if it fails, the empty URL names no release
-	return opts.Releases.Lacks(original)
+// holdDownload records a download when its host has answered, or has failed to.
+func (g *Gateway) holdDownload(e *event.Event, d download, q destination.Question) {
+	g.opts.Destinations.Ask(q, func(verdict destination.Verdict) { g.judgeDownload(e, d, verdict) })
 }
 
-// holdDownload records a download when its host has said whether it has the file, or has failed to.
-func (g *Gateway) holdDownload(e *event.Event, d download, location string) {
-	g.opts.Missing.Check(escape(location, &locationBytes), func(isMissing bool) {
-		if isMissing {
-			e.Countable, e.Uncounted = false, event.Missing
-		}
-		g.finishDownload(e, d)
-	})
+// judgeDownload records a download that counts unless its verdict says otherwise. A page takes no download away, because it may be
+// a wall against bots.
+func (g *Gateway) judgeDownload(e *event.Event, d download, verdict destination.Verdict) {
+	switch {
+	case verdict == destination.Missing:
+		e.Countable, e.Uncounted = false, event.Missing
+	case d.mayBeVisit && verdict != destination.File:
+		e.Countable, e.Uncounted = false, event.Visit
+	}
+	g.finishDownload(e, d)
 }
 
 // finishDownload records a download, and takes back the earlier events for which it stands.
@@ -159,12 +159,12 @@ func (rq *request) setFile(e *event.Event, file table.File) {
 }
 
 // reasonOfPath returns why a download doesn't count because of where its path leads, or "". e has been filled by
-// [request.setFile]. location is the file's URL at the origin, and host is the origin's host.
-func (rq *request) reasonOfPath(e *event.Event, file table.File, location, host string) string {
+// [request.setFile]. host is the origin's host.
+func (rq *request) reasonOfPath(e *event.Event, file table.File, host string) string {
 	if !rq.sentFile && rq.leadsBack(host) {
 		return event.Route
 	}
-	return rq.reasonOfFile(e, file, location)
+	return rq.reasonOfFile(e, file)
 }
 
 // leadsBack reports whether a redirect to host leads back to this cluster. The route that receives the redirected request counts

@@ -2,6 +2,7 @@ package routing_test
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -11,17 +12,24 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing"
+	"github.com/tallygate/tallygate/routing/destination"
 	"github.com/tallygate/tallygate/routing/event"
-	"github.com/tallygate/tallygate/routing/missing"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/routingtest"
 )
 
-func TestARequestForAMissingFileDoesNotCount(t *testing.T) {
+func TestTheDestinationDecidesWhatCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		asked := false
+		var asked string
 		host := routingtest.Transport(func(w http.ResponseWriter, r *http.Request) {
-			if asked = true; !strings.Contains(r.URL.Path, "/v1.4.0/") {
+			switch asked = r.URL.RequestURI(); {
+			case strings.Contains(asked, "1.4.0"), strings.Contains(asked, "windows"):
+				w.Header().Set("Content-Type", "application/octet-stream")
+			case strings.Contains(asked, "wall"), strings.Contains(asked, "help"):
+				w.Header().Set("Content-Type", "text/html")
+			case strings.Contains(asked, "denied"):
+				w.WriteHeader(http.StatusForbidden)
+			default:
 				http.NotFound(w, r)
 			}
 		})
@@ -30,37 +38,69 @@ func TestARequestForAMissingFileDoesNotCount(t *testing.T) {
 			leading("/newest/{file}", testProject+"/releases/latest/download/{file}"),
 			leading("/src/{version}.zip", testProject+"/archive/v{version}.zip"),
 			leading("/cdn/{version}/{file}", "https://origin.example/{version}/{file}"),
+			leading("/signed/{version}.zip", "https://origin.example/{version}.zip?sig=fixed"),
+			leading("/once/{link}/rocket.zip", "https://origin.example/once/{link}"),
+			leading("/download/{platform}", "https://origin.example/desktop/{platform}/current"),
+			counting(leading("/private/{version}.zip", "https://origin.example/private/{version}.zip")),
 		}}
 		list := &releases.List{Marked: "v1.3.0", Releases: []releases.Release{{Tag: "v1.3.0", Files: []releases.File{{Name: "rocket.tgz"}}}}}
-		g := gatewayWithReleases(t, p, list, func(o *routing.Options) { o.Missing = missing.New(host) })
+		g := gatewayWithReleases(t, p, list, func(o *routing.Options) { o.Destinations = destination.New(host) })
 
-		eventsOf := func(path string) []*event.Event {
-			asked = false
-			require.Regexp(t, "^302 ", g.get(t, path), path)
-			synctest.Wait()
-			return g.recorder.take()
-		}
-		for _, tt := range []struct {
-			path, want string
-			asks       bool
-		}{
-			{"/dl/1.3.0/rocket.tgz", "", false},
-			{"/newest/rocket.tgz", "", false},
-			{"/src/1.3.0.zip", "", false},
-			{"/cdn/9.9.9/rocket.tgz", "", false},
-			{"/dl/1.4.0/rocket.tgz", "", true},
-			{"/dl/9.9.9/rocket.tgz", event.Missing, true},
-			{"/dl/1.3.0/rokcet.tgz", event.Missing, true},
-			{"/newest/rokcet.tgz", event.Missing, true},
-			{"/src/9.9.9.zip", event.Missing, true},
+		const browser = "Sec-Fetch-Dest: document"
+		for _, tt := range []struct{ path, header, want, asks string }{
+			{"/dl/1.3.0/rocket.tgz", "", "", ""},
+			{"/newest/rocket.tgz", "", "", ""},
+			{"/src/1.3.0.zip", "", "", ""},
+			{"/dl/1.4.0/rocket.tgz", "", "", "/v1.4.0/rocket.tgz"},
+			{"/dl/9.9.9/rocket.tgz", "", event.Missing, "/v9.9.9/rocket.tgz"},
+			{"/dl/1.3.0/rokcet.tgz", "", event.Missing, "/rokcet.tgz"},
+			{"/newest/rokcet.tgz", "", event.Missing, "/rokcet.tgz"},
+			{"/src/9.9.9.zip", "", event.Missing, "/v9.9.9.zip"},
+
+			{"/cdn/1.4.0/rocket.tgz", "", "", "/1.4.0/rocket.tgz"},
+			{"/cdn/1.4.0/rocket.tgz?utm_source=blog", "", "", ""},
+			{"/cdn/1.0/wall.tgz", "", "", "/wall.tgz"},
+			{"/cdn/1.0/denied.tgz", "", "", "/denied.tgz"},
+			{"/cdn/9.9.9/rocket.tgz?utm_source=blog&utm_medium=post", "", event.Missing, "/9.9.9/rocket.tgz"},
+			{"/signed/9.9.9.zip?utm_source=blog", "", event.Missing, "/9.9.9.zip?sig=fixed"},
+			{"/cdn/9.9.9/SHA256SUMS", "", event.Companion, ""},
+
+			{"/cdn/9.9.9/rocket.tgz?key=once", "", "", ""},
+			{"/cdn/9.9.9/rocket.tgz?key=once&utm_source=blog", "", "", ""},
+			{"/cdn/9.9.9/rocket.tgz", "Authorization: Bearer s3cret", "", ""},
+			{"/cdn/9.9.9/rocket.tgz", "Private-Token: s3cret", "", ""},
+			{"/cdn/9.9.9/rocket.tgz", "Cookie: session=s3cret", "", ""},
+			{"/once/Hq7vLm2Xc9RbT4wZk8Nd/rocket.zip", "", "", ""},
+			{"/private/9.9.9.zip", "", "", ""},
+
+			{"/download/windows", browser, "", "/windows/current"},
+			{"/download/help", browser, event.Visit, "/help/current"},
+			{"/download/help", "", "", ""},
+			{"/download/denied", browser, event.Visit, "/denied/current"},
+			{"/download/plan9", browser, event.Missing, "/plan9/current"},
 		} {
-			events := eventsOf(tt.path)
-			require.Len(t, events, 1, tt.path)
-			assert.Equal(t, tt.want, events[0].Uncounted, tt.path)
-			assert.Equal(t, tt.want == "", events[0].Countable, tt.path)
-			assert.Equal(t, tt.asks, asked, "%s: the host is asked", tt.path)
+			asked = ""
+			require.Regexp(t, "^302 ", g.get(t, tt.path, slices.DeleteFunc([]string{tt.header}, func(h string) bool { return h == "" })...), tt)
+			synctest.Wait()
+
+			events := g.recorder.take()
+			require.Len(t, events, 1, tt)
+			assert.Equal(t, tt.want, events[0].Uncounted, tt)
+			assert.Equal(t, tt.want == "", events[0].Countable, tt)
+			assert.True(t, strings.HasSuffix(asked, tt.asks) && (asked == "") == (tt.asks == ""), "%v: the host is asked for %q", tt, asked)
 		}
 	})
+}
+
+func TestALinkWithAQueryHasTheVersionOfItsDestination(t *testing.T) {
+	g := newTestGateway(t, withRoutes(t,
+		leading("/download?os={os}&format={format}", "https://origin.example/1.2/rocket-1.2-{os}.{format}"),
+		leading("/get?file={file}", "https://origin.example/1.2/{file}/download"),
+		leading("/latest?os={os}", "https://origin.example/v1.2/{os}/rocket.zip"),
+	))
+	for _, path := range []string{"/download?os=mac&format=dmg", "/get?file=rocket.zip", "/latest?os=linux"} {
+		assert.Equal(t, "1.2", g.eventOf(t, path).Version, path)
+	}
 }
 
 func TestAVisitOfAPageIsNoDownload(t *testing.T) {

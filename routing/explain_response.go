@@ -9,10 +9,12 @@ import (
 	"strings"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/destination"
 	"github.com/tallygate/tallygate/routing/protocol/container"
 	"github.com/tallygate/tallygate/routing/releases"
 	"github.com/tallygate/tallygate/routing/releases/latest"
 	"github.com/tallygate/tallygate/routing/releases/versioning"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // steps is what handlers note while a request is explained, because the response doesn't show it. The error for a script is a
@@ -20,6 +22,7 @@ import (
 type steps struct {
 	message    string
 	withdrawal *catalog.Withdrawal // that a route has refused
+	installErr error               // that an install script prints
 
 	latest    string // the version that "latest" stood for
 	latestErr error
@@ -37,6 +40,12 @@ func (s *steps) noteMessage(message string) {
 func (s *steps) noteWithdrawal(w *catalog.Withdrawal) {
 	if s != nil {
 		s.withdrawal = w
+	}
+}
+
+func (s *steps) noteInstallError(err error) {
+	if s != nil {
+		s.installErr = err
 	}
 }
 
@@ -90,6 +99,9 @@ func (x *explainer) serve(h *handler, w *response) {
 		x.describeError(w)
 	} else {
 		x.describeDelivery(h, w)
+	}
+	if rq.kind == kindInstaller && !x.Fails {
+		x.describeInstallation()
 	}
 	x.describeOrigins()
 }
@@ -180,6 +192,7 @@ func (x *explainer) describeDelivery(h *handler, w *response) {
 	}
 	if h.replay == loggedFile {
 		x.Counting = rq.match.CountingOfFile(rq.path, s.location)
+		x.describeVerdict()
 	}
 
 	for i := range route.Origins() {
@@ -189,6 +202,29 @@ func (x *explainer) describeDelivery(h *handler, w *response) {
 		}
 	}
 	x.Locations = slices.Compact(x.Locations)
+}
+
+// describeVerdict corrects whether a redirect counts by what its destination answers.
+func (x *explainer) describeVerdict() {
+	rq := x.rq
+	if x.question.IsDraft || x.Counting == "" || rq.kind == kindCheck {
+		return
+	}
+
+	verdict, toAsk := rq.knownVerdict(rq.steps.location)
+	if toAsk != "" {
+		verdict = rq.gateway.opts.Destinations.AskNow(rq.r.Context(), toAsk)
+	}
+
+	switch {
+	case verdict == destination.Missing:
+		x.Counting = "no (the host has no such file)"
+	case x.Counting != table.CountingOfPage:
+	case verdict == destination.File:
+		x.Counting = "yes (the host sends a file)"
+	case verdict == destination.Page:
+		x.Counting = "not for browsers (the host sends a page)"
+	}
 }
 
 // response keeps the beginning of a response.

@@ -8,8 +8,11 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/variables"
 	"github.com/tallygate/tallygate/routing/protocol/install"
 	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/table"
 )
 
 // How long an installer's request waits while the leader reads a project's releases for the first time (firstListWait), looks for
@@ -77,13 +80,8 @@ func (rq *request) sendInstallScript(p *catalog.Package) {
 
 // answerInstaller returns the answer to an install script: the file to install, or the reason why no file fits.
 func (g *Gateway) answerInstaller(rq *request, p *catalog.Package, query url.Values) install.Answer {
-	system, err := install.ParseSystem(query.Get("system"))
+	found, system, err := g.findRequested(rq, p, query)
 	if err != nil {
-		return install.Answer{Error: err.Error()}
-	}
-	found, err := g.findInstallable(rq, p, query.Get("version"), system)
-	if err != nil {
-		rq.recordIfWithdrawn(err)
 		return install.Answer{Error: err.Error()}
 	}
 
@@ -103,15 +101,9 @@ func (g *Gateway) answerInstaller(rq *request, p *catalog.Package, query url.Val
 
 // sendInstallerFile redirects to the file that [Gateway.answerInstaller] has named, if the installer would still choose that file.
 func (g *Gateway) sendInstallerFile(rq *request, p *catalog.Package, query url.Values) {
-	system, err := install.ParseSystem(query.Get("system"))
+	found, system, err := g.findRequested(rq, p, query)
 	if err != nil {
 		rq.sendMessage(http.StatusGone, err.Error())
-		return
-	}
-	found, err := g.findInstallable(rq, p, query.Get("version"), system)
-	if err != nil {
-		rq.sendMessage(http.StatusGone, err.Error())
-		rq.recordIfWithdrawn(err)
 		return
 	}
 	if found.file.Name != query.Get("file") {
@@ -122,22 +114,50 @@ func (g *Gateway) sendInstallerFile(rq *request, p *catalog.Package, query url.V
 	g.sendReleasedFile(rq, found, system)
 }
 
-// findInstallable returns the file to install, including its digest. The error's text is shown to the person who runs the
-// installer.
-func (g *Gateway) findInstallable(rq *request, p *catalog.Package, version string, system install.System) (releasedFile, error) {
-	ctx, lists := rq.r.Context(), g.opts.Releases
+// findRequested returns the file that an install script asks for. If there is none, it records a failed request.
+func (g *Gateway) findRequested(rq *request, p *catalog.Package, query url.Values) (found releasedFile, system install.System, err error) {
+	if system, err = install.ParseSystem(query.Get("system")); err == nil {
+		found, err = g.findInstallable(rq, p, query.Get("version"), system)
+	}
+	rq.steps.noteInstallError(err)
 
-	known := lists.Of(p)[0]
+	if _, isWithdrawn := errors.AsType[releases.WithdrawnError](err); isWithdrawn {
+		rq.recordIfWithdrawn(err)
+	} else if err != nil {
+		rq.record(&table.Rule{Package: p, Route: new(catalog.Route)}, func(e *event.Event) {
+			e.Type, e.Status, e.Uncounted = event.BinaryDownload, http.StatusNotFound, event.Missing
+			variables.SetPlatform(e, system.OS+"-"+system.Arch)
+			if version := query.Get("version"); version != "" {
+				e.Variables = append(e.Variables, event.Variable{Name: variables.Version, Value: version})
+			}
+		})
+	}
+	return found, system, err
+}
+
+// awaitReleases returns the releases from which a package is installed, after the leader has looked for a new one. If that fails, the
+// releases that are already known will do.
+func (g *Gateway) awaitReleases(rq *request, p *catalog.Package) (releases.Known, error) {
+	known := g.opts.Releases.Of(p)[0]
 	if known.Project == "" {
-		return releasedFile{}, releases.Refusal(p.Name + " has no route to releases on GitHub, GitLab, Gitea or Forgejo. Tell its maintainers.")
+		return known, releases.Refusal(p.Name + " has no route to releases on GitHub, GitLab, Gitea or Forgejo. Tell its maintainers.")
 	}
 
-	// Ask the leader to look for a new release. If that fails, continue with the releases that are already known.
 	wait := listWait
 	if known.List == nil {
 		wait = firstListWait
 	}
-	_ = lists.Ask(ctx, releases.Question{Project: known.Project, Urgent: true}, wait)
+	_ = g.opts.Releases.Ask(rq.r.Context(), releases.Question{Project: known.Project, Urgent: true}, wait)
+	return known, nil
+}
+
+// findInstallable returns the file to install, including its digest. The error's text is shown to the person who runs the
+// installer.
+func (g *Gateway) findInstallable(rq *request, p *catalog.Package, version string, system install.System) (releasedFile, error) {
+	known, err := g.awaitReleases(rq, p)
+	if err != nil {
+		return releasedFile{}, err
+	}
 
 	found, err := g.pickFromList(known, version, system)
 	if err != nil || found.file.SHA256 != "" {
@@ -145,7 +165,7 @@ func (g *Gateway) findInstallable(rq *request, p *catalog.Package, version strin
 	}
 
 	// The file's digest is unknown. Ask the leader to download the file and compute it, and then read the list of releases again.
-	_ = lists.Ask(ctx, releases.Question{Project: known.Project, Tag: found.release.Tag, File: found.file.Name}, digestWait)
+	_ = g.opts.Releases.Ask(rq.r.Context(), releases.Question{Project: known.Project, Tag: found.release.Tag, File: found.file.Name}, digestWait)
 
 	found, err = g.pickFromList(known, version, system)
 	if err != nil || found.file.SHA256 != "" {

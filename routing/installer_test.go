@@ -152,7 +152,11 @@ func testReleasedFilesAreInstalled(t *testing.T) {
 			events: "binary-download package=rocket version=1.3 platform=linux arch=amd64 origin=copy.test counted 302",
 		},
 		{target: download + "1.4", want: "410 { printf '%s\\n' 'rocket 1.4 was withdrawn: Broken'"},
-		{target: download + "1.2", want: "410 { printf '%s\\n' '" + name + " was replaced"},
+		{
+			target: download + "1.2",
+			want:   "410 { printf '%s\\n' '" + name + " was replaced",
+			events: "binary-download package=rocket version=1.2 platform=linux arch=amd64 404 {version:1.2}",
+		},
 		{target: question + "&file=other.tgz", want: "410 { printf '%s\\n' 'The installer uses another file"},
 		{target: question + "&version=1.1", want: "200 # error=the checksum of the file isn't known yet"},
 		{method: "POST", target: "/install.sh", want: "405 "},

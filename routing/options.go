@@ -11,9 +11,9 @@ import (
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/clientaddress"
+	"github.com/tallygate/tallygate/routing/destination"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/useragent"
-	"github.com/tallygate/tallygate/routing/missing"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
 	"github.com/tallygate/tallygate/routing/protocol/helm"
 	"github.com/tallygate/tallygate/routing/protocol/repository"
@@ -96,8 +96,8 @@ type Options struct {
 	Node   string // the node's name, for events
 	Region string // the node's region, for events
 
-	// Missing asks hosts about files that a list of releases lacks. If it is nil, requests for such files count.
-	Missing *missing.Files
+	// Destinations asks hosts about the URLs to which routes redirect. If it is nil, only the address decides what counts.
+	Destinations *destination.Verdicts
 
 	// RateLimiter limits the events of clients without a token. If nil, they are not limited.
 	RateLimiter *collect.RateLimiter

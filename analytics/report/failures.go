@@ -35,6 +35,10 @@ type Failure struct {
 	Platform string `json:"platform,omitempty"`
 	Version  string `json:"version,omitempty"` // of such a file
 
+	// Unconfirmed is true if the latest downloads of a package at Origin were missing, and no check of a file says so. Path is the last
+	// of them.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
+
 	// Answer is set if the origin currently refuses files of the package, for example because a quota is exceeded. It holds a
 	// text such as "answered 429 to /1.2/linux.tgz".
 	Answer   string    `json:"answer,omitempty"`
@@ -61,19 +65,26 @@ func (r *reader) failures(ctx context.Context, q Query, args LimitArgs) ([]Failu
 	scan := func(rows *sql.Rows) error {
 		var f Failure
 		var since, last int64
-		err := rows.Scan(&f.PackageID, &f.Origin, &f.Domain, &f.Path, &f.Status, &f.Requests, &since, &last, &f.Pulls, &f.Layer, &f.Moved, &f.Platform, &f.Version, &f.Location)
+		err := rows.Scan(&f.PackageID, &f.Origin, &f.Domain, &f.Path, &f.Status, &f.Requests, &since, &last, &f.Pulls, &f.Layer, &f.Moved, &f.Platform, &f.Version, &f.Location, &f.Unconfirmed)
 		f.Since, f.Last = time.UnixMicro(since).UTC(), time.UnixMicro(last).UTC()
 		list = append(list, f)
 		return err
 	}
 
 	err := r.planned(ctx, q, singleEvents, func(p *plan) error {
-		found, err := anyFailure(ctx, p, q)
-		if err != nil || !found {
+		hasFailed, hasMissing, err := anyFailure(ctx, p, q)
+		if err != nil {
 			return err
 		}
 
-		for _, addQuery := range []func(*Statement, *plan, Query){failedPackages, missingFiles} {
+		var queries []func(*Statement, *plan, Query)
+		if hasFailed {
+			queries = append(queries, failedPackages, missingFiles)
+		}
+		if hasMissing && q.WithUnconfirmed {
+			queries = append(queries, missingDownloads)
+		}
+		for _, addQuery := range queries {
 			var s Statement
 			addQuery(&s, p, q)
 			s.Add(" LIMIT ?", rowLimit(args.Limit))
@@ -86,19 +97,19 @@ func (r *reader) failures(ctx context.Context, q Query, args LimitArgs) ([]Failu
 	return list, err
 }
 
-// anyFailure reports whether a download or a check of a file has failed. It is a cheap first test. Usually nothing has failed,
-// and notifications ask several times a minute, so just planning the full queries would keep an idle node busy.
-func anyFailure(ctx context.Context, p *plan, q Query) (found bool, err error) {
-	var s Statement
-	s.Add("SELECT 1")
-	s.from(p, q)
-	s.Add(" AND (uncounted = '" + event.Failed + "' OR type = '" + event.FileCheck + "' AND status >= 400) LIMIT 1")
+// anyFailure reports whether a download or a check of a file has failed, and whether a download was missing. It is a cheap first
+// test. Usually nothing has failed, and notifications ask several times a minute, so just planning the full queries would keep an
+// idle node busy.
+func anyFailure(ctx context.Context, p *plan, q Query) (hasFailed, hasMissing bool, err error) {
+	const failed = "uncounted = '" + event.Failed + "' OR type = '" + event.FileCheck + "' AND status >= 400"
 
-	err = p.each(ctx, &s, func(*sql.Rows) error {
-		found = true
-		return nil
-	})
-	return found, err
+	var s Statement
+	s.Add("SELECT count(*) FILTER (" + failed + ") > 0, count(*) FILTER (" + missedDownload + ") > 1")
+	s.from(p, q)
+	s.Add(" AND (" + failed + " OR uncounted = '" + event.Missing + "')")
+
+	err = p.each(ctx, &s, func(rows *sql.Rows) error { return rows.Scan(&hasFailed, &hasMissing) })
+	return hasFailed, hasMissing, err
 }
 
 // failedPackages adds the query for packages that the gateway couldn't get from their origins. A failure ends when the same path
@@ -122,7 +133,7 @@ func failedPackages(s *Statement, p *plan, q Query) {
 	s.Add(download+` AND uncounted IS DISTINCT FROM '`+event.Failed+`' AND package_id IN (SELECT package_id FROM failures) GROUP BY ALL),
 		any_worked AS (SELECT package_id, is_layer, max(last) AS last FROM worked GROUP BY package_id, is_layer)
 		SELECT f.package_id, coalesce(arg_max(f.origin_host, f.time), ''), '', '', arg_max(f.status, f.time), count(*),
-			epoch_us(min(f.time)), epoch_us(max(f.time)), count(DISTINCT f.puller), arg_max(f.is_layer, f.time), false, '', '', ''
+			epoch_us(min(f.time)), epoch_us(max(f.time)), count(DISTINCT f.puller), arg_max(f.is_layer, f.time), false, '', '', '', false
 		FROM failures f LEFT JOIN (SELECT package_id, subject, max(last) AS last FROM worked GROUP BY ALL) w
 				ON w.package_id = f.package_id AND w.subject IS NOT DISTINCT FROM f.subject
 			LEFT JOIN any_worked a ON a.package_id = f.package_id AND a.is_layer = f.is_layer
@@ -156,10 +167,29 @@ func missingFiles(s *Statement, p *plan, q Query) {
 	s.Add(redirected + ` AND path IN (SELECT path FROM missing))
 		SELECT m.package_id, coalesce(m.origin_host, ''), coalesce(m.domain, ''), m.path, m.status,
 			count(*) FILTER (r.time >= coalesce(m.since, m.last)) AS requests, epoch_us(coalesce(m.since, m.last)), epoch_us(m.last),
-			0, false, m.moved, m.platform, m.version, m.location
+			0, false, m.moved, m.platform, m.version, m.location, false
 		FROM missing m LEFT JOIN redirected r ON r.package_id = m.package_id AND r.path = m.path
 		WHERE m.moved OR r.path IS NOT NULL
 		GROUP BY ALL ORDER BY requests DESC, m.package_id, m.path, m.moved`)
+}
+
+// missedDownload selects the redirects to a missing file of some version. Scanners ask every host for files such as /backup.zip.
+const missedDownload = "uncounted = '" + event.Missing + "' AND origin_host IS NOT NULL AND version IS NOT NULL AND NOT bot"
+
+// missingDownloads adds the query for the hosts at which several clients have missed a package's files, and where none has got one
+// since. If downloads have counted there before, only their paths matter, because people also ask for versions that never existed.
+func missingDownloads(s *Statement, p *plan, q Query) {
+	s.Add("WITH missed AS MATERIALIZED (SELECT package_id, origin_host, domain, path, time, origin_id")
+	s.from(p, q)
+	s.Add(" AND " + missedDownload + "), worked AS MATERIALIZED (SELECT package_id, origin_host, path, max(time) AS last")
+	s.from(p, q)
+	s.Add(" AND " + Counted + ` AND package_id IN (SELECT package_id FROM missed) GROUP BY ALL),
+		any_worked AS (SELECT package_id, origin_host, max(last) AS last FROM worked GROUP BY ALL)
+		SELECT package_id, origin_host, coalesce(arg_max(m.domain, m.time), ''), arg_max(m.path, m.time), 404, count(*),
+			epoch_us(min(m.time)), epoch_us(max(m.time)), 0, false, false, '', '', '', true
+		FROM missed m LEFT JOIN any_worked a USING (package_id, origin_host) LEFT JOIN worked w USING (package_id, origin_host, path)
+		WHERE a.last IS NULL OR m.time > a.last AND w.last IS NOT NULL
+		GROUP BY package_id, origin_host HAVING min(m.origin_id) <> max(m.origin_id) ORDER BY count(*) DESC, package_id`)
 }
 
 // wanted selects the requests that count as downloads, or would if their file existed.

@@ -162,3 +162,34 @@ func TestAFileFailsUntilItsOwnPathWorks(t *testing.T) {
 	require.Len(t, got, 1, "failures")
 	assert.Equal(t, "down", got[0].PackageID, "failing package")
 }
+
+func TestMissingDownloadsAreUnconfirmedFailuresIfNothingWorks(t *testing.T) {
+	now := time.Now().UTC().Truncate(time.Second)
+	download := func(id, version string, client byte, ago time.Duration, uncounted string) *event.Event {
+		return served(event.BinaryDownload, func(e *event.Event) {
+			e.PackageID, e.Domain, e.Path, e.Version, e.OriginHost = id, "get.test", "/"+version, version, "files.test"
+			e.SourceID, e.Time, e.Status = [16]byte{client}, now.Add(-ago), 302
+			e.Countable, e.Uncounted = uncounted == "", uncounted
+		})
+	}
+	const missing = event.Missing
+	r := reader(t,
+		download("private", "1.0", 1, 2*time.Minute, missing), download("private", "1.1", 2, time.Minute, missing),
+		download("deleted", "1.0", 1, time.Hour, ""), download("deleted", "1.0", 2, time.Minute, missing), download("deleted", "1.0", 3, time.Minute, missing),
+		download("typos", "1.0", 1, time.Hour, ""), download("typos", "9.0", 2, time.Minute, missing), download("typos", "9.1", 3, time.Minute, missing),
+		download("one client", "1.0", 1, time.Minute, missing), download("one client", "1.1", 1, time.Minute, missing),
+		download("scanned", "", 1, time.Minute, missing), download("scanned", "", 2, time.Minute, missing),
+		download("uploaded", "1.0", 1, time.Hour, missing), download("uploaded", "1.0", 2, time.Hour, missing), download("uploaded", "1.0", 3, time.Minute, ""),
+	)
+
+	got, err := r.Failures(t.Context(), report.Query{Owner: "acme", From: now.Add(-24 * time.Hour), WithUnconfirmed: true}, 10)
+	require.NoError(t, err)
+
+	deleted := report.Failure{
+		PackageID: "deleted", Origin: "files.test", Domain: "get.test", Path: "/1.0", Status: 404, Requests: 2,
+		Since: now.Add(-time.Minute), Last: now.Add(-time.Minute), Unconfirmed: true,
+	}
+	private := deleted
+	private.PackageID, private.Path, private.Since = "private", "/1.1", now.Add(-2*time.Minute)
+	assert.Equal(t, []report.Failure{deleted, private}, got)
+}

@@ -49,6 +49,9 @@ type Query struct {
 	// WithTags makes [Client.Redirects] list the tags of images instead of files.
 	WithTags bool `json:",omitempty"`
 
+	// WithUnconfirmed makes [Client.Failures] include those that are [Failure.Unconfirmed].
+	WithUnconfirmed bool `json:",omitempty"`
+
 	// WithValuesOf makes [Client.Redirects] tell downloads apart by the values of these variables, and return the values.
 	WithValuesOf []string `json:",omitempty"`
 

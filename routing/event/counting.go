@@ -20,7 +20,7 @@ const (
 	Bot       = "bot"       // a crawler, scanner or link preview
 
 	Failed      = "failed"       // the origin is down or denies access, so nothing was downloaded
-	Missing     = "missing"      // redirected to a file for which the origin answers 404 or 410
+	Missing     = "missing"      // redirected to a file for which the origin answers 404 or 410, or an installer found no file
 	Withdrawn   = "withdrawn"    // refused, because the version is withdrawn
 	Conditional = "conditional"  // asked whether the client's copy is current, and got 304, or a redirect that may end in 304
 	Route       = "route"        // the catalog excludes the route from counts

@@ -68,6 +68,15 @@ func (c *Client) GetUncounted(ctx context.Context, address string, header http.H
 	return Follow(c, req, MaxRedirects, nil)
 }
 
+// HeadUncounted is [Client.GetUncounted] with the method HEAD.
+func (c *Client) HeadUncounted(ctx context.Context, address string) (*http.Response, error) {
+	req, err := newCheckRequest(ctx, http.MethodHead, address, nil)
+	if err != nil {
+		return nil, err
+	}
+	return Follow(c, req, MaxRedirects, nil)
+}
+
 // newCheckRequest returns a request that an origin can tell from a download. Other gateways don't count requests with Do Not Track.
 func newCheckRequest(ctx context.Context, method, address string, header http.Header) (*http.Request, error) {
 	req, err := newRequest(ctx, method, address, header)

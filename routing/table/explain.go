@@ -34,6 +34,9 @@ type Explanation struct {
 	Locations []string `json:"-"` // the file's URL at each of the route's origins
 	Hidden    bool     `json:"-"` // the person may not see what serves the request, so nothing else is set
 
+	IsElsewhere bool   `json:"-"` // the host isn't the gateway's, and no owner has added it
+	Caveat      string `json:"-"` // what the outcome depends on besides the request, in sentences
+
 	Unanswered bool   `json:"-"` // an origin didn't answer in time, so the response is unknown
 	OnlyCounts bool   `json:"-"` // the route has no outgoing URL, and answers with a receipt
 	Pinned     string `json:"-"` // the version that a command for a Python project asks for

@@ -268,7 +268,7 @@ func (m *Match) Expand(i int) (location, host string, err error) {
 type File struct {
 	Path   string // escaped
 	Chosen bool   // the client chose its name
-	Target string // the escaped path at the origin; empty if it is unknown, or if the query selects the file
+	Target string // the escaped path at the origin; empty if it is unknown
 
 	// OpenEnded is true if the client wrote the end of Path freely, whether or not that names the file. The path may then state
 	// a version that no variable captures.
@@ -304,11 +304,11 @@ func (m *Match) File(escapedPath, location string) File {
 			continue // the value isn't a file name; it may be the ID of a file
 		}
 		if strings.HasSuffix(path, v.Value) || event.IsPackage(path) {
-			return File{Path: path, Chosen: true, OpenEnded: true}
+			return File{Path: path, Target: path, Chosen: true, OpenEnded: true}
 		}
-		return File{Path: v.Value, Chosen: true, OpenEnded: true} // as in /get.php?file={file} and /{file}/download
+		return File{Path: v.Value, Target: path, Chosen: true, OpenEnded: true} // as in /get.php?file={file} and /{file}/download
 	}
-	return File{Path: path}
+	return File{Path: path, Target: path}
 }
 
 // wholeLastVariable returns the name of the last variable of an outgoing URL, or "" if a literal follows it in its

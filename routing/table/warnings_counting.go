@@ -164,7 +164,8 @@ func (r *Rule) Counting() string {
 	return r.countingOf(r.file())
 }
 
-const countingOfPage = "not for browsers (" + string(variables.PageOrPart) + ")"
+// CountingOfPage is [Rule.Counting] for an address that names no file.
+const CountingOfPage = "not for browsers, unless the host sends a file"
 
 // countingOf is [Rule.Counting] for a file of a download route that doesn't set counts.
 func (r *Rule) countingOf(f routeFile) string {
@@ -176,7 +177,7 @@ func (r *Rule) countingOf(f routeFile) string {
 	case r.isScriptAtRoot():
 		return "not for browsers and unknown clients (" + string(f.kind) + ")"
 	case f.isPage && r.LeavesOutVisits():
-		return countingOfPage
+		return CountingOfPage
 	}
 	return "yes (" + string(f.kind) + ")"
 }
@@ -205,7 +206,7 @@ func (m *Match) CountingOfFile(escapedPath, location string) string {
 	}
 	kind, audience := variables.Classify(f)
 	if audience == variables.Everyone && m.Rule.MayLeadToPage(escapedPath, "", location) {
-		return countingOfPage
+		return CountingOfPage
 	}
 	return audiences[audience] + " (" + string(kind) + ")"
 }

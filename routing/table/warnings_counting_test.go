@@ -29,12 +29,12 @@ func TestWhatRoutesCountAndWhenTheOwnerIsAsked(t *testing.T) {
 		{"/ /get.sh", "not for browsers and unknown clients (install script)", false},
 
 		{"/newest /api/releases/latest", "no (polled file)", true},
-		{"/manual /en/stable/", "not for browsers (page)", false},
-		{"/go/{campaign} /pricing?utm_campaign={campaign}", "not for browsers (page)", false},
+		{"/manual /en/stable/", "not for browsers, unless the host sends a file", false},
+		{"/go/{campaign} /pricing?utm_campaign={campaign}", "not for browsers, unless the host sends a file", false},
 		{"/newest/{channel} /{channel}/latest", "no (polled file)", true},
-		{"/docs /manual", "not for browsers (page)", false},
-		{"/notes /acme/rocket/releases/tag/v1.2", "not for browsers (page)", false},
-		{"/guide /1.2/guide.html", "not for browsers (page)", false},
+		{"/docs /manual", "not for browsers, unless the host sends a file", false},
+		{"/notes /acme/rocket/releases/tag/v1.2", "not for browsers, unless the host sends a file", false},
+		{"/guide /1.2/guide.html", "not for browsers, unless the host sends a file", false},
 		{"/about /about.php", "yes (page)", true},
 		{"/registry.json /registry.json", "yes (polled file)", true},
 	} {

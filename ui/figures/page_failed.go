@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
@@ -63,7 +64,7 @@ type notFoundRow struct {
 	Explain string
 }
 
-var failedColumns = []string{"domain", "path", "owner", "package", "uncounted", "status", "origin_host", "version", "client"}
+var failedColumns = []string{"domain", "path", "owner", "package", "uncounted", "status", "origin_host", "version", "platform", "arch", "client"}
 
 // maxNotFound limits the rows of 404s on the page.
 const maxNotFound = 50
@@ -116,7 +117,11 @@ func (s *handler) newFailedDownload(st state, e report.Event) failedDownload {
 	case event.Withdrawn:
 		row.Reason = "Refused: " + cmp.Or(value["version"], "the version") + " is withdrawn"
 	case event.Missing:
-		row.Reason = "No such file at " + cmp.Or(value["origin_host"], "its origin")
+		row.Reason = "No such file at " + value["origin_host"]
+		if value["origin_host"] == "" {
+			row.Reason = "The installer found no file of " + cmp.Or(value["version"], "the latest release") + " for " +
+				cmp.Or(strings.Trim(value["platform"]+"/"+value["arch"], "/"), "this system")
+		}
 	case event.Failed:
 		row.Reason = "Failed with " + value["status"] + " at " + cmp.Or(value["origin_host"], "its origin")
 	}

@@ -39,11 +39,10 @@ func Lookup(ctx context.Context, site *page.Site, opts Options, user *catalog.Us
 	if err != nil {
 		return unsure(e, "This download can’t be checked.", page.Sentence("", err.Error()))
 	}
-	isElsewhere := !e.Hidden && e.Owner == "" && e.Fails && !s.isClaimed(e.Host)
 	if len(urls) == 0 {
 		e = table.Explanation{} // such as pip install without an index
 	}
-	if len(urls) == 0 || isElsewhere {
+	if len(urls) == 0 || e.IsElsewhere {
 		return s.elsewhere(user, text, e, found)
 	}
 
@@ -71,16 +70,6 @@ func (s *handler) viewer(user *catalog.User) table.Viewer {
 	}
 }
 
-// isClaimed reports whether an owner has added a domain, verified or not.
-func (s *handler) isClaimed(host string) bool {
-	for d := range s.Catalog().Domains() {
-		if d.Name == host {
-			return true
-		}
-	}
-	return host == s.Gateway.Base() || strings.HasSuffix(host, "."+s.Gateway.Base())
-}
-
 func withoutScheme(u string) string {
 	_, rest, _ := strings.Cut(u, "://")
 	return rest
@@ -89,10 +78,7 @@ func withoutScheme(u string) string {
 // elsewhere returns the answer for a download that doesn't go through the gateway. It suggests the package with the same origin,
 // if the user may see one. found may be nil.
 func (s *handler) elsewhere(user *catalog.User, text string, e table.Explanation, found *paste.Found) *Answer {
-	a := unsure(e, "This download doesn’t go through the gateway.", "It isn’t counted, and wasn’t checked.")
-	if len(e.NearestHosts) > 0 {
-		a.Detail += " Did you mean the host " + strings.Join(e.NearestHosts, " or ") + "?"
-	}
+	a := &Answer{URL: withoutScheme(e.URL), Verdict: draft.Elsewhere(e)}
 	if found == nil {
 		return a
 	}
@@ -134,6 +120,12 @@ func (s *handler) answer(ctx context.Context, user *catalog.User, e table.Explan
 	a.Verdict, action = s.Attention(ctx, user, "", e.Package).List.Amend(a.Verdict, e.Host)
 	if action.Path != "" {
 		a.Links = append(a.Links, page.Link{Label: action.Label, Href: action.Path})
+	}
+
+	history := display.URL("/history", [][2]string{{"package", e.Package.ID}})
+	mayReadHistory := user.Operator || s.Catalog().Role(user.ID, e.Package.Owner).Includes(catalog.RoleAdmin)
+	if a.Outcome == draft.Fails && a.LeadsTo != "" && mayReadHistory && action.Path != history {
+		a.Links = append(a.Links, page.Link{Label: "Open History", Href: history})
 	}
 	return a
 }

@@ -93,10 +93,11 @@ func (f *file) fails() bool { return f.status != 0 || !f.missing.IsZero() }
 
 // target is where clients are redirected to.
 type target struct {
-	location string // URL; empty if unknown
-	host     string
-	failover bool // the route has other origins, which are used while this one is down
-	anything bool // the route matches any path, so clients may ask for files that never existed
+	location     string // URL; empty if unknown
+	host         string
+	failover     bool // the route has other origins, which are used while this one is down
+	mayBePrivate bool // the route has counts: true, which is how an owner says that the host may hide files from strangers
+	anything     bool // the route matches any path, so clients may ask for files that never existed
 }
 
 // host is an origin.
@@ -293,7 +294,11 @@ func (c *Checker) locate(ctx context.Context, f *file) (to target) {
 		return to
 	}
 	first, _, _ := strings.Cut(strings.TrimPrefix(m.Rule.Route.IncomingPath, "/"), "/")
-	return target{location, origin, m.Origins() > 1, m.Rule.Kind == table.RegexpRule || strings.ContainsAny(first, "{*")}
+	counts := m.Rule.Route.Counts
+	return target{
+		location: location, host: origin, failover: m.Origins() > 1, mayBePrivate: counts != nil && *counts,
+		anything: m.Rule.Kind == table.RegexpRule || strings.ContainsAny(first, "{*"),
+	}
 }
 
 // check requests a file from its origin, and records a change.
@@ -322,6 +327,9 @@ func (c *Checker) check(ctx context.Context, f *file, now time.Time) {
 	}
 	c.answered(f.host, now)
 	switch {
+	case answer.Missing() && f.mayBePrivate && !f.existed:
+		f.missing = time.Time{}
+		c.record(f, 0, now, now)
 	case answer.Missing():
 		if f.missing.IsZero() {
 			f.missing, f.next = now, now.Add(confirmInterval)

@@ -376,3 +376,17 @@ func TestWhichFilesAreRequestedWhere(t *testing.T) {
 		t.Errorf("got file sets %q, want %q", got, want)
 	}
 }
+
+func TestCountsEndsTheFailureOfAPrivateHost(t *testing.T) {
+	tc := newTestChecker(t, "/dl/*", "/*")
+	tc.answer = status(404)
+	tc.failures = []report.Failure{{PackageID: "p", Path: "/dl/a", Domain: domain, Status: 404, Since: tc.now.Add(-time.Hour), Last: tc.now.Add(-time.Hour)}}
+	tc.after(0)
+
+	p := *tc.store.View().Package("p")
+	p.Routes = slices.Clone(p.Routes)
+	p.Routes[0].Counts = new(true)
+	tc.apply(catalog.Op{Package: &p})
+	tc.after(0)
+	tc.recorded("/dl/a 0")
+}

@@ -45,6 +45,9 @@ func (v viewer) moveProblem(broken failures) Problem {
 	}
 
 	p.Action = v.edit(p.Packages, "Edit package", "Undo the change in the package’s History, correct the destination, or copy what is missing there.")
+	if isMissing(first) && v.view.Package(first.PackageID).Type == catalog.File {
+		p.Action.Text += remedyForPrivateHost
+	}
 	mayUndo := v.mayAll() || v.view.Role(v.User.ID, v.view.Package(first.PackageID).Owner).Includes(catalog.RoleAdmin)
 	if mayUndo && len(p.Packages) == 1 {
 		p.Action.Label, p.Action.Path = "Open History", display.URL("/history", [][2]string{{"package", first.PackageID}})

@@ -36,7 +36,7 @@ type failureFacts struct {
 }
 
 func (f *Finder) readFailures(ctx context.Context, scope Scope) failureFacts {
-	q := report.Query{Owner: scope.Owner, PackageID: scope.PackageID, From: f.opts.Now().Add(-failurePeriod)}
+	q := report.Query{Owner: scope.Owner, PackageID: scope.PackageID, From: f.opts.Now().Add(-failurePeriod), WithUnconfirmed: true}
 	if p := f.opts.View().Package(scope.PackageID); p != nil {
 		q.Owner = p.Owner
 	}
@@ -175,7 +175,7 @@ func (v viewer) originProblems(facts failureFacts, c *nodeFacts) (list List) {
 	v.seesPart = facts.more
 	var failed failures
 	for _, f := range facts.list {
-		if v.sees(f.PackageID) && !v.hasNewPassword(f) && !v.hasLeftOrigin(f, c) {
+		if v.sees(f.PackageID) && !v.hasNewPassword(f) && !v.hasLeftOrigin(f, c) && !v.isSuperseded(f, facts.list) {
 			failed = append(failed, f)
 		}
 	}
@@ -193,7 +193,8 @@ func (v viewer) originProblems(facts failureFacts, c *nodeFacts) (list List) {
 	for len(failed) > 0 {
 		first := failed[0]
 		list = append(list, v.failureProblem(failed.take(func(f report.Failure) bool {
-			return f.Origin == first.Origin && isMissing(f) == isMissing(first) && (f.Answer == "") == (first.Answer == "") && f.Failover == first.Failover
+			isAlike := isMissing(f) == isMissing(first) && (f.Answer == "") == (first.Answer == "")
+			return f.Origin == first.Origin && isAlike && f.Failover == first.Failover && f.Unconfirmed == first.Unconfirmed
 		})))
 	}
 	return list
@@ -220,6 +221,14 @@ func (v viewer) hasNewPassword(f report.Failure) bool {
 func (v viewer) hasLeftOrigin(f report.Failure, c *nodeFacts) bool {
 	ids, _ := v.users(c.uses[hostOf(f.Origin)], "")
 	return f.Path == "" && v.view.Package(f.PackageID).UpdatedAt.After(f.Last) && !slices.Contains(ids, f.PackageID)
+}
+
+// isSuperseded reports whether an unconfirmed failure says nothing any more, because its package was changed or checked since.
+func (v viewer) isSuperseded(f report.Failure, all []report.Failure) bool {
+	confirms := func(o report.Failure) bool {
+		return !o.Unconfirmed && o.PackageID == f.PackageID && o.Origin == f.Origin
+	}
+	return f.Unconfirmed && (v.view.Package(f.PackageID).UpdatedAt.After(f.Last) || slices.ContainsFunc(all, confirms))
 }
 
 // users returns the IDs of the packages in the scope that use an origin, and the number of such collections. If owner isn't empty,
@@ -423,6 +432,9 @@ func (v viewer) outageProblem(o outage, all []outage, c *nodeFacts, failed *fail
 	return List{p}
 }
 
+// remedyForPrivateHost ends the remedy for missing files. Some hosts hide private files from strangers with 404.
+const remedyForPrivateHost = " If the host only serves clients that are signed in, set `counts: true` on the route, so that their downloads count."
+
 // failureProblem describes failures of one origin and kind.
 func (v viewer) failureProblem(failed failures) Problem {
 	f := failed[0]
@@ -436,6 +448,12 @@ func (v viewer) failureProblem(failed failures) Problem {
 		if f.Failover {
 			p.Severity, p.Effect, remedy = Warning, "Downloads of "+what+" go to the next origin.", "Check the origin, or replace it."
 		}
+	case f.Unconfirmed:
+		p.Severity, p.Notify = Warning, false
+		p.Kind, p.Title = "missing-files", "Downloads of "+what+" have found no file at "+f.Origin+" since "+since
+		p.Cause = "The origin tells the gateway that it has no such files. The last one was " + f.Path + "."
+		p.Effect = display.Plural(failed.requests(), "download", "downloads") + " failed in the last 24 hours."
+		label, remedy = "Correct the route", "Upload the files, or change the outgoing URLs of their routes."+remedyForPrivateHost
 	case isMissing(f):
 		paths := slicesx.Map(failed, func(f report.Failure) string { return f.Path })
 		p.Kind, p.Title, p.Cause = "missing-files", f.Path+" has been missing at "+f.Origin+" since "+since, "The origin answers with status "+status+"."
@@ -445,6 +463,7 @@ func (v viewer) failureProblem(failed failures) Problem {
 			remedy = "Upload the files again, or change the outgoing URLs of their routes."
 		}
 		p.Cause += askedFor(f)
+		remedy += remedyForPrivateHost
 		if p.Effect = "Downloads of " + what + " fail."; failed.requests() > 0 {
 			p.Effect = display.Plural(failed.requests(), "download", "downloads") + " of " + what + " failed in the last 24 hours."
 		}

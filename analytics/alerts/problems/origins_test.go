@@ -40,3 +40,26 @@ func TestCountsFromACutListAreLowerBounds(t *testing.T) {
 	assert.Equal(t, "2 packages", viewer{}.what(ids))
 	assert.Equal(t, "at least 2 packages", viewer{seesPart: true}.what(ids))
 }
+
+func TestMissingDownloadsNameTheRemedyForAPrivateHostAtOnce(t *testing.T) {
+	w := newWorld(t)
+	var p *catalog.Package
+	for p = range w.store.View().Packages() {
+		break
+	}
+	v := viewer{view: w.store.View(), now: p.UpdatedAt}
+	missed := report.Failure{PackageID: p.ID, Origin: "files.test", Path: "/1.0.tgz", Status: 404, Last: p.UpdatedAt.Add(time.Second), Unconfirmed: true}
+	confirmed := missed
+	confirmed.Unconfirmed = false
+
+	for _, f := range []report.Failure{missed, confirmed} {
+		problem := v.failureProblem(failures{f})
+		assert.Contains(t, problem.Action.Text, "counts: true")
+		assert.Equal(t, !f.Unconfirmed, problem.Notify)
+	}
+
+	assert.False(t, v.isSuperseded(missed, []report.Failure{missed}))
+	assert.True(t, v.isSuperseded(missed, []report.Failure{missed, confirmed}), "after a check")
+	missed.Last = p.UpdatedAt.Add(-time.Second)
+	assert.True(t, v.isSuperseded(missed, nil), "after a change of the package")
+}

@@ -23,6 +23,7 @@ func ExplainPasted(ctx context.Context, gateway *routing.Previewer, view *catalo
 		q.URL = url
 		e := gateway.Explain(ctx, t, q)
 		if e.Package != nil || e.Collection != nil || e.Hidden {
+			addWhereAsked(&e)
 			addPinnedVersion(&e, text)
 			return e
 		}
@@ -35,6 +36,7 @@ func ExplainPasted(ctx context.Context, gateway *routing.Previewer, view *catalo
 	}
 
 	q.URL = first.URL
+	first.IsElsewhere = first.Fails && first.Owner == "" && first.Host != "" && !isOwnHost(view, t, first.Host)
 	addFormerPackage(ctx, gateway, view, t, q, &first)
 	return first
 }

@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -40,4 +41,27 @@ func TestPinnedVersionFailsIfItIsWithdrawn(t *testing.T) {
 func TestEachProjectOfAPipCommandIsACandidate(t *testing.T) {
 	urls := urlsIn("pip install --extra-index-url https://get.acme.org/simple/ ./local requests 'Rocket_Skates[cli]==1.2'")
 	assert.Subset(t, urls, []string{"https://get.acme.org/simple/requests/", "https://get.acme.org/simple/rocket-skates/"})
+}
+
+func TestAFailingPullOrPipLineNamesWhereTheGatewayAsks(t *testing.T) {
+	image := &catalog.Package{Type: catalog.Docker, Image: &catalog.Image{Registry: "registry.test", Repository: "acme/rokcet"}}
+	image.Withdrawn = []catalog.Withdrawal{{Version: "1.4.2"}}
+	project := &catalog.Package{Type: catalog.Python, Index: &catalog.PythonProject{Project: "rocket", RepositoryURL: "https://index.test/simple/"}}
+
+	for _, tt := range []struct {
+		p                     *catalog.Package
+		path, place, sentence string
+	}{
+		{image, "/v2/rocket/manifests/1.0", "registry.test/acme/rokcet", "asks registry.test for the repository acme/rokcet. If that is wrong"},
+		{project, "/simple/rocket/", "index.test/simple/rocket/", "asks the index https://index.test/simple/ for the project rocket. If that is wrong"},
+		{image, "/v2/rocket/manifests/1.4.2", "", ""},
+	} {
+		e := table.Explanation{URL: "https://get.test" + tt.path, Package: tt.p, Fails: true, Status: 404}
+		addWhereAsked(&e)
+
+		v := Judge(t.Context(), e, nil)
+		assert.Equal(t, tt.place, v.LeadsTo, tt.path)
+		assert.Contains(t, v.Detail, tt.sentence, tt.path)
+		assert.Equal(t, tt.place != "", strings.Contains(e.Summary, "History"), tt.path)
+	}
 }

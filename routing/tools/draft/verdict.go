@@ -1,6 +1,7 @@
 package draft
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -47,16 +48,21 @@ func Judge(ctx context.Context, e table.Explanation, check CheckFunc) Verdict {
 		return Verdict{Outcome: Unsure, Title: "This download can’t be checked.", Detail: e.Summary}
 	}
 
+	if e.IsElsewhere {
+		return Elsewhere(e)
+	}
+
 	what := "This download"
+	place, asked := whereAsked(e)
 	p, sample := requested(e)
 	if p != nil && p.Image != nil {
 		what = "This pull"
 	}
-	v := Verdict{Outcome: Works, Title: what + " works.", Detail: "The gateway answers it without an origin."}
+	v := Verdict{Outcome: Works, Title: what + " works.", Detail: cmp.Or(e.Caveat, "The gateway answers it without an origin.")}
 	unchecked := what + " has a route, but its origin couldn’t be checked."
 	switch {
 	case e.Fails:
-		return Verdict{Outcome: Fails, Title: what + " fails.", Detail: e.Failure}
+		return Verdict{Outcome: Fails, Title: what + " fails.", Detail: e.Failure, LeadsTo: place}
 	case e.Unanswered:
 		return Verdict{Outcome: Unsure, Title: unchecked, Detail: "The origin didn’t answer in time."}
 	case e.OnlyCounts && namesProgram(e.URL):
@@ -86,7 +92,7 @@ func Judge(ctx context.Context, e table.Explanation, check CheckFunc) Verdict {
 	case !findings[i].IsPassedOn && isServedWithout(e, findings[i]):
 		return Verdict{Unsure, what + " works, but its origin doesn’t have it at the moment.", findings[i].Origin + ": " + findings[i].Text, v.LeadsTo}
 	default:
-		return Verdict{Fails, what + " fails.", findings[i].Origin + ": " + findings[i].Text, v.LeadsTo}
+		return Verdict{Fails, what + " fails.", findings[i].Origin + ": " + findings[i].Text + asked, v.LeadsTo}
 	}
 	return v
 }

@@ -1,4 +1,4 @@
-package missing_test
+package destination_test
 
 import (
 	"context"
@@ -7,19 +7,17 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/tallygate/tallygate/routing/missing"
+	"github.com/tallygate/tallygate/routing/destination"
 	"github.com/tallygate/tallygate/routing/origin/origintest"
 )
 
 func TestFaultyHosts(t *testing.T) {
 	origintest.Run(t, http.NotFound, func(t *testing.T, transport http.RoundTripper) origintest.Request {
-		files := missing.New(transport)
-		t.Cleanup(func() { _ = files.Close(context.Background()) })
+		verdicts := destination.New(transport)
+		t.Cleanup(func() { _ = verdicts.Close(context.Background()) })
 
 		return func(_ context.Context, host string, n int) error {
-			answer := make(chan bool, 1)
-			files.Check(fmt.Sprintf("https://%s/%d.tgz", host, n), func(isMissing bool) { answer <- isMissing })
-			if !<-answer {
+			if <-ask(verdicts, destination.Question{URL: fmt.Sprintf("https://%s/%d.tgz", host, n)}) != destination.Missing {
 				return errors.New("the file isn't reported as missing")
 			}
 			return nil

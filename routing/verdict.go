@@ -1,0 +1,84 @@
+package routing
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tallygate/tallygate/routing/destination"
+	"github.com/tallygate/tallygate/routing/event"
+	"github.com/tallygate/tallygate/routing/event/variables"
+	"github.com/tallygate/tallygate/routing/releases"
+	"github.com/tallygate/tallygate/routing/table"
+)
+
+// knownVerdict returns what is known about the location to which a route has redirected. If its host should be asked, toAsk is the
+// URL for that. It doesn't allocate for a known verdict.
+func (rq *request) knownVerdict(location string) (verdict destination.Verdict, toAsk string) {
+	opts := &rq.gateway.opts
+	switch {
+	case opts.Destinations == nil, location == "", rq.sentFile, routeCounts(rq.match.Rule, false) != nil:
+		return destination.Unknown, ""
+	case opts.Releases.Listing(location) == releases.Listed:
+		return destination.File, ""
+	}
+
+	location, _, _ = strings.Cut(escape(location, &locationBytes), "#")
+	address, query, _ := strings.Cut(location, "?")
+	switch query = withoutCampaign(query); {
+	case query == "":
+		location = address
+	case withoutCampaign(rq.query) != "":
+		return destination.Unknown, "" // the client's link may work only once
+	default:
+		location = location[:len(address)+len("?")+len(query)]
+	}
+
+	if verdict = opts.Destinations.Found(location); verdict.Exists() || rq.hasCredentials() {
+		return verdict, ""
+	}
+	return destination.Unknown, location
+}
+
+// withoutCampaign returns a query without the parameters named utm_* at its end, where those of a client are.
+func withoutCampaign(query string) string {
+	for query != "" {
+		last := strings.LastIndexByte(query, '&')
+		if parameter := query[last+1:]; parameter != "" && !strings.HasPrefix(parameter, "utm_") {
+			break
+		}
+		query = query[:max(last, 0)]
+	}
+	return query
+}
+
+// hasCredentials reports whether the client may get something that a stranger doesn't, or that can be fetched only once. Browsers
+// send a site's cookies with every request, so theirs show nothing.
+func (rq *request) hasCredentials() bool {
+	for name, values := range rq.r.Header {
+		if variables.IsSecret(name, first(values)) || name == "Cookie" && !navigates(&rq.download, rq.r.Header) {
+			return true
+		}
+	}
+
+	isToken := func(text string) bool { return !strings.Contains(text, ".") && variables.IsRandom(text) }
+	isSecret := func(v table.Var) bool { return variables.IsSecret(v.Name, v.Value) || isToken(v.Value) }
+	isCatchAll := rq.match.Rule.Kind == table.CatchAllRule
+	return slices.ContainsFunc(rq.match.Vars, isSecret) || isCatchAll && slices.ContainsFunc(strings.Split(rq.path, "/"), isToken)
+}
+
+// question returns the question about the URL of a download. A mirror or failover origin has the files of the release that the
+// outgoing URL names.
+func (rq *request) question(e *event.Event, url string) destination.Question {
+	lists := rq.gateway.opts.Releases
+	q := destination.Question{URL: url, Client: e.EndpointID}
+
+	original, _, _ := rq.match.Expand(0) // if it fails, the empty URL names no release
+	for _, location := range []string{url, original} {
+		if lists.Listing(location) == releases.Lacking {
+			q.IsUnlisted = func() bool { return lists.SurelyLacks(location) }
+			q.IsUnlisted() // begins to refresh the list
+			break
+		}
+	}
+	return q
+}
