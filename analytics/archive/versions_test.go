@@ -63,7 +63,8 @@ func TestABucketWithVersionsNeedsARuleThatDeletesThem(t *testing.T) {
 			to, err := Bucket{c.url, "key", "secret"}.Open(serviceTransport(func(w http.ResponseWriter, r *http.Request) {
 				assert.False(t, r.URL.Query().Has("versionId"), "%s %s touches a version", r.Method, r.URL)
 
-				switch answer := map[string]string{"versioning=": c.versioning, "lifecycle=": c.lifecycle}[r.URL.RawQuery]; answer {
+				setting, _, _ := strings.Cut(r.URL.RawQuery, "=")
+				switch answer := map[string]string{"versioning": c.versioning, "lifecycle": c.lifecycle}[setting]; answer {
 				case "":
 					w.Header().Set("X-Amz-Version-Id", "4_z27")
 					objects.ServeHTTP(w, r)
