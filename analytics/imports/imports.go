@@ -60,8 +60,6 @@ var (
 	// ErrDiverged: the body begins with the same lines as an earlier import, but then differs or ends before that
 	// import's last line (HTTP 422).
 	ErrDiverged = errors.New("this file begins like the file of an earlier import, but then differs or is shorter")
-	// ErrRepeats: a pipe has lines of an earlier import after other lines (HTTP 422).
-	ErrRepeats = errors.New("this pipe seems to repeat the lines of an earlier import, which would count twice")
 	// ErrBody: the body is truncated or unreadable. The lines before the error are stored.
 	ErrBody    = errors.New("the request body is incomplete or damaged")
 	errShorter = fmt.Errorf("%w: it is shorter than what was already imported", ErrBody)

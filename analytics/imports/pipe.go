@@ -5,13 +5,24 @@ import (
 	"io"
 	"slices"
 	"time"
+
+	"github.com/tallygate/tallygate/cluster/lib/timex"
 )
 
 // A pipe may join files, as `zcat events.log*` does. After a rotation, the lines of an earlier import come after new ones, where
 // those without a unique ID aren't recognized. Their times give them away, and the pipe is refused before a line is stored.
 
 // maxDisorder is how far the times at the beginning of a log may reach back into the log before it.
-const maxDisorder = 10 * time.Minute
+const maxDisorder = time.Minute
+
+// RepeatsError is returned for a pipe that has the lines of an earlier import after other lines (HTTP 422). Nothing was stored.
+type RepeatsError struct {
+	Until time.Time // of the latest such line
+}
+
+func (e *RepeatsError) Error() string {
+	return "this pipe seems to repeat imported lines, up to " + e.Until.UTC().Format(time.RFC3339)
+}
 
 // finishedImports returns the imports whose lines a pipe may repeat.
 func (r *run) finishedImports() []Match {
@@ -27,31 +38,41 @@ func (r *run) mayRepeatLines() bool {
 	return r.q.IsPipe && err == nil && !hasOwnID && len(r.finishedImports()) > 0
 }
 
-// checkRepeats returns [ErrRepeats] if the body has the time of an earlier import's last event, and also that of its first event
-// or one well before its last.
-func (r *run) checkRepeats() error {
-	earlier := r.finishedImports()
+// checkRepeats returns a [*RepeatsError] if the body has the time of an earlier import's last event, and also that of its first event
+// or one well before its last. It ignores the lines of a base, which the run will skip.
+func (r *run) checkRepeats(all knownImports) error {
+	var skipped int64
+	if base, _ := all.base(r.q); base != nil {
+		skipped = base.Lines
+	}
+	earlier := slices.DeleteFunc(r.finishedImports(), func(i Match) bool { return r.related.imports[i.ID] != nil })
 	hasEnd, hasRest := make([]bool, len(earlier)), make([]bool, len(earlier))
 
+	var until time.Time
 	for body := r.q.Reread(); r.ctx.Err() == nil; {
 		line, err := body.Next()
 		switch {
+		case errors.Is(err, io.EOF) && !until.IsZero():
+			return &RepeatsError{until}
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
 			return err
-		case line.Event == nil || line.Event.UniqueID != "":
+		case line.Number <= skipped, line.Event == nil, line.Event.UniqueID != "":
 			continue
 		}
 
-		at := line.Event.Time
+		at, subject := line.Event.Time, line.Event.Subject()
 		for n := range earlier {
 			from, to := earlier[n].Summary.From, earlier[n].Summary.To
+			if at.Before(from) || at.After(to) || earlier[n].Parts[subject].Events == 0 {
+				continue
+			}
+
 			hasEnd[n] = hasEnd[n] || at.Equal(to)
-			hasRest[n] = hasRest[n] || at.Equal(from) || at.After(from) && to.Sub(at) > maxDisorder
+			hasRest[n] = hasRest[n] || at.Equal(from) || to.Sub(at) > maxDisorder
 			if hasEnd[n] && hasRest[n] {
-				r.conflict = earlier[n].ID
-				return ErrRepeats
+				until = timex.Latest(until, to)
 			}
 		}
 	}

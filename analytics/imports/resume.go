@@ -55,13 +55,13 @@ func (r *run) resume() (repeated *Import, err error) {
 	if err := r.checkNeedsKey(all); err != nil {
 		return nil, err
 	}
-	if base, _ := all.base(r.q); r.q.Reread != nil && same == nil && base == nil {
-		if err := r.checkRepeats(); err != nil {
-			return nil, err
-		}
-	}
 	if err := r.findRelated(all); err != nil {
 		return nil, err
+	}
+	if r.q.Reread != nil && same == nil {
+		if err := r.checkRepeats(all); err != nil {
+			return nil, err
+		}
 	}
 
 	if keyIsUsed && !r.earlierTable(same) {

@@ -20,16 +20,7 @@ func (s *Store) FindServed(ctx context.Context, events []*event.Event) (uniqueID
 		return nil, fmt.Errorf("look up logged requests: %w", err)
 	}
 
-	// Pseudonyms can be compared within the current month. A gateway that doesn't trust its proxy has one for all clients.
-	tellsClientsApart := slices.ContainsFunc(rows, func(r Row) bool { return r.EndpointID != rows[0].EndpointID })
-	month := time.Now().UTC().Format("2006-01")
-	isSameClient := func(line, row *event.Event) bool {
-		if tellsClientsApart && line.EndpointID != [16]byte{} && line.Time.UTC().Format("2006-01") == month {
-			return packed(line.EndpointID) == packed(row.EndpointID)
-		}
-		return line.ASN == row.ASN || line.ASN == 0 || row.ASN == 0
-	}
-
+	isSameClient := clientComparison(events, rows)
 	unmatched := map[servedRequest][]*event.Event{} // oldest first
 	for _, r := range rows {
 		unmatched[servedRequestOf(r.Event)] = append(unmatched[servedRequestOf(r.Event)], r.Event)
@@ -40,7 +31,8 @@ func (s *Store) FindServed(ctx context.Context, events []*event.Event) (uniqueID
 		request := servedRequestOf(line)
 		i := slices.IndexFunc(unmatched[request], func(row *event.Event) bool {
 			isSameAgent := line.UserAgent == "" || clean(line.UserAgent) == row.UserAgent
-			return line.Time.Sub(row.Time).Abs() <= lookup.ServedWithin && isSameAgent && isSameClient(line, row)
+			from, to := servedPeriodOf(line)
+			return !row.Time.Before(from) && !row.Time.After(to) && isSameAgent && isSameClient(line, row)
 		})
 		if i >= 0 && !found[line.UniqueID] {
 			unmatched[request] = slices.Delete(unmatched[request], i, i+1)
@@ -48,6 +40,45 @@ func (s *Store) FindServed(ctx context.Context, events []*event.Event) (uniqueID
 		}
 	}
 	return uniqueIDs, nil
+}
+
+// servedPeriodOf returns when a gateway may have recorded a logged request. nginx logs a request when its transfer has ended.
+func servedPeriodOf(line *event.Event) (from, to time.Time) {
+	from, to = line.Time.Add(-lookup.ServedWithin), line.Time.Add(lookup.ServedWithin)
+	if line.Status/100 == 2 && line.Type == event.BinaryDownload {
+		from = from.Add(-longestTransfer)
+	}
+	return from, to
+}
+
+// longestTransfer is for the files that a gateway sends itself, which are small.
+const longestTransfer = time.Minute
+
+// clientComparison returns a function that reports whether one of the lines and one of the rows may be of the same client.
+func clientComparison(lines []*event.Event, rows []Row) func(line, row *event.Event) bool {
+	isLogged, recorded := map[[16]byte]bool{}, map[[16]byte]int{}
+	for _, line := range lines {
+		isLogged[packed(line.EndpointID)] = true
+	}
+	for _, row := range rows {
+		recorded[packed(row.EndpointID)]++
+	}
+	thisMonth := monthOf(micros(time.Now()))
+
+	return func(line, row *event.Event) bool {
+		// A server that doesn't trust the proxy before it sees an address without a network. If there are no network databases, a
+		// gateway's proxy shows by being the client of several rows, and of no line.
+		client := packed(row.EndpointID)
+		hasProxy := (line.ASN == 0) != (row.ASN == 0) || row.ASN == 0 && recorded[client] > 1 && !isLogged[client]
+
+		switch {
+		case hasProxy, line.EndpointID == [16]byte{}:
+			return true
+		case monthOf(micros(line.Time)) != thisMonth: // the salt of the row's pseudonym is gone
+			return line.ASN == row.ASN
+		}
+		return packed(line.EndpointID) == client
+	}
 }
 
 // servedRequest is what a gateway and its proxy both record of a request, whatever the log's format.
@@ -64,8 +95,8 @@ func servedRequestOf(e *event.Event) servedRequest {
 func (s *Store) servedAround(ctx context.Context, events []*event.Event) (rows []Row, err error) {
 	var times []time.Time
 	for _, e := range events {
-		for offset := -lookup.ServedWithin; offset <= lookup.ServedWithin; offset += time.Second {
-			times = append(times, e.Time.Add(offset))
+		for at, last := servedPeriodOf(e); !at.After(last); at = at.Add(time.Second) {
+			times = append(times, at)
 		}
 	}
 	paths := slicesx.Map(events, func(e *event.Event) string { return clean(e.Path) })

@@ -111,12 +111,11 @@ func (h *Handler) addHistory(ctx context.Context, q *imports.Request, view *cata
 		p := view.Package(id)
 		return p != nil && p.Owner != q.Owner
 	}
+	if q.AccessLog && h.opts.Stores != nil {
+		q.FindServed = h.findServed
+	}
 	if h.store() == nil {
 		return nil
-	}
-
-	if q.AccessLog {
-		q.FindServed = h.findServed
 	}
 
 	// The lines of access logs are told from each other by their IDs alone, which needs no store.

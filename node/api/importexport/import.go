@@ -176,6 +176,7 @@ func sendWarning(w http.ResponseWriter, message string) {
 // respondToImport sends the state of an import that has ended, or returns the error to send.
 func respondToImport(w http.ResponseWriter, state wire.Import, err error) error {
 	missing, isMissing := errors.AsType[*imports.MissingMonthError](err)
+	repeats, isRepeating := errors.AsType[*imports.RepeatsError](err)
 	quote, hasBrokenQuote := errors.AsType[*imports.QuoteError](err)
 
 	switch {
@@ -196,9 +197,9 @@ func respondToImport(w http.ResponseWriter, state wire.Import, err error) error 
 	case errors.Is(err, imports.ErrDiverged):
 		return refuse(http.StatusUnprocessableEntity, "different-file", imports.ErrDiverged.Error()+": "+state.ID+"; if that import was interrupted, "+
 			"finish it first; to import all lines of this file, including those in common, send it with a new "+wire.KeyHeader+" or --key")
-	case errors.Is(err, imports.ErrRepeats):
-		return refuse(http.StatusUnprocessableEntity, "repeated-lines", imports.ErrRepeats.Error()+": "+state.ID+"; nothing was stored; "+
-			"name the files instead of joining them, and first undo that import if it had several; if all lines are new, give --key")
+	case isRepeating:
+		return refuse(http.StatusUnprocessableEntity, "repeated-lines", repeats.Error()+", so nothing was stored; import only the later lines, "+
+			"and name new files instead of joining them; if all lines are new, as those of another server, give a new --key")
 	case errors.Is(err, imports.ErrAway):
 		return nodeAway()
 	case errors.Is(err, event.ErrUnavailable):

@@ -2,6 +2,7 @@ package importexport
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -21,10 +22,14 @@ const recordedWithin = destination.Wait + time.Second
 func (h *Handler) findServed(ctx context.Context, events []*event.Event) ([]string, error) {
 	view, now := h.opts.View(), h.opts.Now()
 	events = slices.DeleteFunc(events, func(e *event.Event) bool {
-		return e.Time.After(now.Add(lookup.ServedWithin)) || !couldServe(view.Package(e.PackageID), e)
+		return e.Time.After(now.Add(lookup.ServedWithin)) || !couldServe(view, e)
 	})
 	if len(events) == 0 {
 		return nil, nil
+	}
+	store := h.store()
+	if store == nil {
+		return nil, errors.New("the cluster has no analytics node")
 	}
 
 	var latest time.Time
@@ -37,17 +42,20 @@ func (h *Handler) findServed(ctx context.Context, events []*event.Event) ([]stri
 	if err := h.opts.Stores.AwaitLookup(ctx); err != nil {
 		return nil, err
 	}
-	return h.store().FindServed(ctx, events)
+	return store.FindServed(ctx, events)
 }
 
-// couldServe reports whether a gateway could have given the logged answer for a package. p is nil for a pixel, and for a new image
-// of a collection.
-func couldServe(p *catalog.Package, e *event.Event) bool {
-	if p == nil {
-		return true
+// couldServe reports whether a gateway could have given the logged answer. It hasn't served an image that has no package yet.
+func couldServe(view *catalog.View, e *event.Event) bool {
+	existed := func(meta catalog.Meta) bool { return meta.CreatedAt.Before(e.Time.Add(lookup.ServedWithin)) }
+	if pixel := view.Pixel(e.PixelID); pixel != nil {
+		return existed(pixel.Meta)
 	}
 
+	p := view.Package(e.PackageID)
+	if p == nil || !existed(p.Meta) {
+		return false
+	}
 	answersItself := func(r catalog.Route) bool { return r.AlwaysProxy || r.OutgoingURL == nil }
-	isPossible := e.Status/100 == 3 || p.Type != catalog.File || slices.ContainsFunc(p.Routes, answersItself)
-	return isPossible && e.Time.After(p.CreatedAt.Add(-lookup.ServedWithin))
+	return e.Status/100 == 3 || p.Type != catalog.File || slices.ContainsFunc(p.Routes, answersItself)
 }
