@@ -92,6 +92,7 @@ func (n *gatewayLayer) newRoutes(images *container.Handler, index *python.Handle
 		limiter = collect.NewRateLimiter(n.settings.EventsPerSource, collect.DefaultLimits().Objects) // a burst allows at least one full body
 	}
 
+	n.destinations = n.newDestinations()
 	return routing.New(routing.Options{
 		Table:          n.publisher.Table,
 		Recorder:       n.analytics.Recorder(),
@@ -106,7 +107,7 @@ func (n *gatewayLayer) newRoutes(images *container.Handler, index *python.Handle
 		SmallFiles:     smallfile.New(n.origins.Transport(), n.component("files")),
 		Latest:         n.latest,
 		Releases:       n.releases.lists,
-		Destinations:   n.newDestinations(),
+		Destinations:   n.destinations,
 		Repositories:   n.releases.repositories,
 		Base:           base,
 		BaseServes:     func(r *http.Request) bool { return baseServes(base, r) },

@@ -113,7 +113,9 @@ func (n *adminLayer) Status() wire.Status {
 
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
+	held := n.destinations.Waiting() // first, because these events move on to the recorder
 	recording := n.analytics.Status(ctx)
+	recording.Recorder.Waiting += held
 	checks := n.Ready()
 
 	s := wire.Status{

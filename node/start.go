@@ -33,6 +33,7 @@ import (
 	"github.com/tallygate/tallygate/routing"
 	"github.com/tallygate/tallygate/routing/address"
 	"github.com/tallygate/tallygate/routing/clientaddress"
+	"github.com/tallygate/tallygate/routing/destination"
 	"github.com/tallygate/tallygate/routing/domains"
 	"github.com/tallygate/tallygate/routing/origin"
 	"github.com/tallygate/tallygate/routing/protocol/collect"
@@ -257,12 +258,13 @@ type gatewayLayer struct {
 	access  *access.Control
 	helpers []credentialHelper
 
-	images      *container.Handler
-	contents    *container.Contents
-	index       *python.Handler
-	withdrawals *withdraw.Finder
-	base        *http.ServeMux // the base domain's own pages
-	routes      *routing.Gateway
+	images       *container.Handler
+	contents     *container.Contents
+	index        *python.Handler
+	withdrawals  *withdraw.Finder
+	base         *http.ServeMux // the base domain's own pages
+	routes       *routing.Gateway
+	destinations *destination.Verdicts // nil if files aren't checked
 
 	proxies   *clientaddress.Proxies
 	relays    *collect.Relays

@@ -50,7 +50,7 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 	}
 
 	byContent := routeCounts(m.Rule, false) == nil
-	d := download{file: file.Path, mayBeVisit: e.Countable && byContent && rq.visitsPage(e, location)}
+	d := download{file: file.Path, query: rq.query, mayBeVisit: e.Countable && byContent && rq.visitsPage(e, location)}
 
 	rq.unmaskFalseBrowser(e) // must follow FoldInstallation and visitsPage, which also apply to programs that pose as browsers
 
@@ -77,7 +77,8 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 // download is what is still needed of a request when its verdict arrives.
 type download struct {
 	file          string // escaped path
-	yieldsToBuild bool   // it is the project's install script, which counts until its build follows
+	query         string
+	yieldsToBuild bool // it is the project's install script, which counts until its build follows
 	isBuild       bool
 	mayBeVisit    bool // it counts only if the destination sends a file
 }
@@ -93,6 +94,7 @@ func (g *Gateway) judgeDownload(e *event.Event, d download, verdict destination.
 	switch {
 	case verdict == destination.Missing:
 		e.Countable, e.Uncounted = false, event.Missing
+		g.repeats.Forget(e, d.query)
 	case d.mayBeVisit && verdict != destination.File:
 		e.Countable, e.Uncounted = false, event.Visit
 	}

@@ -40,6 +40,8 @@ func TestTheDestinationDecidesWhatCounts(t *testing.T) {
 			leading("/cdn/{version}/{file}", "https://origin.example/{version}/{file}"),
 			leading("/signed/{version}.zip", "https://origin.example/{version}.zip?sig=fixed"),
 			leading("/once/{link}/rocket.zip", "https://origin.example/once/{link}"),
+			leading("/ticket/{id}.zip", "https://origin.example/rocket.zip?ticket={id}"),
+			leading("/ticket?id={id}", "https://origin.example/{id}/rocket.zip"),
 			leading("/download/{platform}", "https://origin.example/desktop/{platform}/current"),
 			counting(leading("/private/{version}.zip", "https://origin.example/private/{version}.zip")),
 		}}
@@ -71,7 +73,13 @@ func TestTheDestinationDecidesWhatCounts(t *testing.T) {
 			{"/cdn/9.9.9/rocket.tgz", "Private-Token: s3cret", "", ""},
 			{"/cdn/9.9.9/rocket.tgz", "Cookie: session=s3cret", "", ""},
 			{"/once/Hq7vLm2Xc9RbT4wZk8Nd/rocket.zip", "", "", ""},
+			{"/once/K7QX-29MD-ZP4A/rocket.zip", "", "", ""},
+			{"/ticket/4711.zip", "", "", ""},
+			{"/ticket?id=4711", "", "", ""},
 			{"/private/9.9.9.zip", "", "", ""},
+
+			{"/cdn/2.0/rocket-2.0-x86_64-unknown-linux-musl.tar.gz", "User-Agent: npm/10.8.2", event.Missing, "musl.tar.gz"},
+			{"/cdn/2.0/rocket-2.0-x86_64-unknown-linux-musl.tar.gz", "User-Agent: npm/10.8.2", event.Missing, "musl.tar.gz"}, // no repeat
 
 			{"/download/windows", browser, "", "/windows/current"},
 			{"/download/help", browser, event.Visit, "/help/current"},

@@ -224,6 +224,8 @@ func (x *explainer) describeVerdict() {
 		x.Counting = "yes (the host sends a file)"
 	case verdict == destination.Page:
 		x.Counting = "not for browsers (the host sends a page)"
+	case toAsk != "":
+		x.Counting = "not for browsers (the host doesn’t tell what it sends)"
 	}
 }
 

@@ -33,7 +33,7 @@ func (rq *request) knownVerdict(location string) (verdict destination.Verdict, t
 		location = location[:len(address)+len("?")+len(query)]
 	}
 
-	if verdict = opts.Destinations.Found(location); verdict.Exists() || rq.hasCredentials() {
+	if verdict = opts.Destinations.Found(location); verdict.Exists() || rq.hasCredentials() || rq.mayWorkOnce(query) {
 		return verdict, ""
 	}
 	return destination.Unknown, location
@@ -51,19 +51,28 @@ func withoutCampaign(query string) string {
 	return query
 }
 
-// hasCredentials reports whether the client may get something that a stranger doesn't, or that can be fetched only once. Browsers
-// send a site's cookies with every request, so theirs show nothing.
+// hasCredentials reports whether the client may get something that a stranger doesn't. Browsers send a site's cookies with every
+// request, so theirs show nothing.
 func (rq *request) hasCredentials() bool {
 	for name, values := range rq.r.Header {
 		if variables.IsSecret(name, first(values)) || name == "Cookie" && !navigates(&rq.download, rq.r.Header) {
 			return true
 		}
 	}
+	return false
+}
 
-	isToken := func(text string) bool { return !strings.Contains(text, ".") && variables.IsRandom(text) }
-	isSecret := func(v table.Var) bool { return variables.IsSecret(v.Name, v.Value) || isToken(v.Value) }
-	isCatchAll := rq.match.Rule.Kind == table.CatchAllRule
-	return slices.ContainsFunc(rq.match.Vars, isSecret) || isCatchAll && slices.ContainsFunc(strings.Split(rq.path, "/"), isToken)
+// mayWorkOnce reports whether the client has put a value into the location that may be the code of a link. query is the location's.
+func (rq *request) mayWorkOnce(query string) bool {
+	m := &rq.match
+	if m.Rule.Kind == table.CatchAllRule {
+		return variables.MayHaveCode(rq.path)
+	}
+
+	return slices.ContainsFunc(m.Vars, func(v table.Var) bool {
+		isInQuery := m.ByQuery() || strings.Contains(query, "="+v.Value)
+		return !variables.HasShape(v.Name) && (isInQuery || variables.IsSecret(v.Name, v.Value) || variables.MayHaveCode(v.Value))
+	})
 }
 
 // question returns the question about the URL of a download. A mirror or failover origin has the files of the release that the

@@ -35,7 +35,7 @@ type Failure struct {
 	Platform string `json:"platform,omitempty"`
 	Version  string `json:"version,omitempty"` // of such a file
 
-	// Unconfirmed is true if the latest downloads of a package at Origin were missing, and no check of a file says so. Path is the last
+	// Unconfirmed is true if several clients have missed files of a package at Origin, and no check of a file says so. Path is the last
 	// of them.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 
@@ -176,20 +176,22 @@ func missingFiles(s *Statement, p *plan, q Query) {
 // missedDownload selects the redirects to a missing file of some version. Scanners ask every host for files such as /backup.zip.
 const missedDownload = "uncounted = '" + event.Missing + "' AND origin_host IS NOT NULL AND version IS NOT NULL AND NOT bot"
 
-// missingDownloads adds the query for the hosts at which several clients have missed a package's files, and where none has got one
-// since. If downloads have counted there before, only their paths matter, because people also ask for versions that never existed.
+// missingDownloads adds the query for the hosts at which clients miss a package's files. People also ask for versions that never
+// existed, so it takes two clients for one path, or three while no download at the host counts.
 func missingDownloads(s *Statement, p *plan, q Query) {
 	s.Add("WITH missed AS MATERIALIZED (SELECT package_id, origin_host, domain, path, time, origin_id")
 	s.from(p, q)
 	s.Add(" AND " + missedDownload + "), worked AS MATERIALIZED (SELECT package_id, origin_host, path, max(time) AS last")
 	s.from(p, q)
 	s.Add(" AND " + Counted + ` AND package_id IN (SELECT package_id FROM missed) GROUP BY ALL),
-		any_worked AS (SELECT package_id, origin_host, max(last) AS last FROM worked GROUP BY ALL)
-		SELECT package_id, origin_host, coalesce(arg_max(m.domain, m.time), ''), arg_max(m.path, m.time), 404, count(*),
-			epoch_us(min(m.time)), epoch_us(max(m.time)), 0, false, false, '', '', '', true
-		FROM missed m LEFT JOIN any_worked a USING (package_id, origin_host) LEFT JOIN worked w USING (package_id, origin_host, path)
-		WHERE a.last IS NULL OR m.time > a.last AND w.last IS NOT NULL
-		GROUP BY package_id, origin_host HAVING min(m.origin_id) <> max(m.origin_id) ORDER BY count(*) DESC, package_id`)
+		unanswered AS (SELECT m.*, count(DISTINCT origin_id) OVER (PARTITION BY package_id, origin_host, path) AS of_path,
+				count(DISTINCT origin_id) OVER (PARTITION BY package_id, origin_host) AS of_host
+			FROM missed m LEFT JOIN worked w USING (package_id, origin_host, path) WHERE w.last IS NULL OR m.time > w.last)
+		SELECT package_id, origin_host, coalesce(arg_max(domain, time), ''), arg_max(path, time), 404, count(*),
+			epoch_us(min(time)), epoch_us(max(time)), 0, false, false, '', '', '', true
+		FROM unanswered o WHERE of_path > 1
+			OR of_host > 2 AND NOT EXISTS (FROM worked w WHERE w.package_id = o.package_id AND w.origin_host = o.origin_host)
+		GROUP BY package_id, origin_host ORDER BY count(*) DESC, package_id`)
 }
 
 // wanted selects the requests that count as downloads, or would if their file existed.

@@ -163,7 +163,7 @@ func TestAFileFailsUntilItsOwnPathWorks(t *testing.T) {
 	assert.Equal(t, "down", got[0].PackageID, "failing package")
 }
 
-func TestMissingDownloadsAreUnconfirmedFailuresIfNothingWorks(t *testing.T) {
+func TestMissingDownloadsAreUnconfirmedFailuresOfSeveralClients(t *testing.T) {
 	now := time.Now().UTC().Truncate(time.Second)
 	download := func(id, version string, client byte, ago time.Duration, uncounted string) *event.Event {
 		return served(event.BinaryDownload, func(e *event.Event) {
@@ -175,8 +175,11 @@ func TestMissingDownloadsAreUnconfirmedFailuresIfNothingWorks(t *testing.T) {
 	const missing = event.Missing
 	r := reader(t,
 		download("private", "1.0", 1, 2*time.Minute, missing), download("private", "1.1", 2, time.Minute, missing),
+		download("private", "1.2", 3, 90*time.Second, missing),
+		download("quiet", "9.0", 1, time.Minute, missing), download("quiet", "9.1", 2, time.Minute, missing),
 		download("deleted", "1.0", 1, time.Hour, ""), download("deleted", "1.0", 2, time.Minute, missing), download("deleted", "1.0", 3, time.Minute, missing),
 		download("typos", "1.0", 1, time.Hour, ""), download("typos", "9.0", 2, time.Minute, missing), download("typos", "9.1", 3, time.Minute, missing),
+		download("typos", "9.2", 4, time.Minute, missing),
 		download("one client", "1.0", 1, time.Minute, missing), download("one client", "1.1", 1, time.Minute, missing),
 		download("scanned", "", 1, time.Minute, missing), download("scanned", "", 2, time.Minute, missing),
 		download("uploaded", "1.0", 1, time.Hour, missing), download("uploaded", "1.0", 2, time.Hour, missing), download("uploaded", "1.0", 3, time.Minute, ""),
@@ -190,6 +193,6 @@ func TestMissingDownloadsAreUnconfirmedFailuresIfNothingWorks(t *testing.T) {
 		Since: now.Add(-time.Minute), Last: now.Add(-time.Minute), Unconfirmed: true,
 	}
 	private := deleted
-	private.PackageID, private.Path, private.Since = "private", "/1.1", now.Add(-2*time.Minute)
-	assert.Equal(t, []report.Failure{deleted, private}, got)
+	private.PackageID, private.Path, private.Since, private.Requests = "private", "/1.1", now.Add(-2*time.Minute), 3
+	assert.Equal(t, []report.Failure{private, deleted}, got)
 }

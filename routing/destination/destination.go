@@ -8,6 +8,7 @@ import (
 	"context"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tallygate/tallygate/cluster/lib/ratelimit"
@@ -47,8 +48,8 @@ type Verdicts struct {
 	ended  sync.WaitGroup
 
 	mu      sync.Mutex
-	waiting map[string][]func(Verdict) // by URL; guarded by mu, like count
-	count   int                        // of the functions in waiting
+	waiting map[string][]func(Verdict) // by URL; guarded by mu
+	count   atomic.Int64               // of the functions that wait or are being called
 }
 
 // New returns a Verdicts that asks hosts through a transport, which must not follow redirects.
@@ -115,7 +116,7 @@ func (v *Verdicts) conclude(q Question, answer Verdict) Verdict {
 func (v *Verdicts) await(q Question, wasMissing bool, done func(Verdict)) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.closed.Err() != nil || v.count >= maxWaiting || len(q.URL) > maxURLBytes {
+	if v.closed.Err() != nil || v.Waiting() >= maxWaiting || len(q.URL) > maxURLBytes {
 		return false
 	}
 
@@ -134,7 +135,7 @@ func (v *Verdicts) await(q Question, wasMissing bool, done func(Verdict)) bool {
 	}
 
 	v.waiting[q.URL] = append(v.waiting[q.URL], done)
-	v.count++
+	v.count.Add(1)
 	return true
 }
 
@@ -159,12 +160,20 @@ func (v *Verdicts) answer(url string, verdict Verdict) {
 	v.mu.Lock()
 	waiting := v.waiting[url]
 	delete(v.waiting, url)
-	v.count -= len(waiting)
 	v.mu.Unlock()
 
 	for _, done := range waiting {
 		done(verdict)
 	}
+	v.count.Add(-int64(len(waiting)))
+}
+
+// Waiting returns the number of requests that don't have their verdict yet. v may be nil.
+func (v *Verdicts) Waiting() int {
+	if v == nil {
+		return 0
+	}
+	return int(v.count.Load())
 }
 
 // AskNow returns a host's answer for a person who waits. It takes nothing from the limits of clients, and remembers nothing.

@@ -214,7 +214,9 @@ func TestCloseWaitsForAnswers(t *testing.T) {
 			verdicts.Ask(destination.Question{URL: site + "/hangs/" + strconv.Itoa(i), IsUnlisted: unlisted}, func(destination.Verdict) { answers.Add(1) })
 		}
 
+		assert.Equal(t, 100, verdicts.Waiting())
 		require.NoError(t, verdicts.Close(t.Context()))
+		assert.Zero(t, verdicts.Waiting())
 		assert.EqualValues(t, 100, answers.Load())
 		assert.Equal(t, destination.Unknown, verdictOn(verdicts, "/404"), "after Close")
 	})

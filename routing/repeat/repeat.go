@@ -255,6 +255,14 @@ func (r *Tracker) foldRequest(e *event.Event, ranges, file, query string) (stand
 	return false
 }
 
+// Forget undoes [Tracker.FoldInstallation] for a request that has got no file, so that the client's next attempt counts.
+func (r *Tracker) Forget(e *event.Event, query string) {
+	for _, what := range []string{"twice", "parts", "range"} {
+		r.take(r.key(e, what, e.Path, query), e, PartsTime)
+	}
+	r.take(r.keyAt(e.EndpointID, e, "browser", e.Path, query), e, PartsTime)
+}
+
 // FoldPythonFile is [Tracker.FoldInstallation] for the requests to a package index. An installer that has already fetched a file's
 // metadata downloads the file itself only once, so each of its requests for the file is an installation.
 func (r *Tracker) FoldPythonFile(e *event.Event, h http.Header) (standsForDownload bool) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -34,7 +35,7 @@ packages:
     routes:
       - {incoming_path: "/dl/{version}/{file}", outgoing_url: "%[1]s/acme/rocket/releases/download/v{version}/{file}"}
       - {incoming_path: /windows, outgoing_url: "%[1]s/acme/rocket/releases/download/latest/rocket-windows-amd64.exe"}
-      - {incoming_path: "/repo/*", outgoing_url: "%[1]s/repo/*"}
+      - {incoming_path: "/repo/*", outgoing_url: "%[4]s/repo/*"}
   - {id: image, name: rocket-skates, type: docker, domains: [localhost], backend_registry: "%[2]s", repository_name: acme/rocket-skates, plain_http: true}
   - {id: python, name: boots, type: python, domains: [localhost], repository_url: "%[3]s/simple/", plain_http: true}
   - {id: npm, name: rocket-js, type: npm}
@@ -152,7 +153,9 @@ func startCensus(t *testing.T) *census {
 		registry.Push(t, "acme/rocket-skates", "latest", image)
 	}
 
-	c.node.Apply(fmt.Sprintf(censusCatalog, host.URL, registry.Address, harness.StartPackageIndex(t, "boots", "1.1.0", "1.2.0").URL))
+	repository := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) // it has every file
+	t.Cleanup(repository.Close)
+	c.node.Apply(fmt.Sprintf(censusCatalog, host.URL, registry.Address, harness.StartPackageIndex(t, "boots", "1.1.0", "1.2.0").URL, repository.URL))
 	for _, command := range []string{"apt-keys", "rpm-keys"} {
 		c.node.Run(command, "acme", "--new-spare", filepath.Join(t.TempDir(), "spare.asc"))
 	}

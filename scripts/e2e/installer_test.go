@@ -107,7 +107,7 @@ func TestOneLineInstalls(t *testing.T) {
 	}
 	n.AwaitEvents()
 	all, counted := n.Count("select count(*) from events"), n.Count("select count(*) from events where counted and version in ('1.1', '1.2') and platform in ('linux', 'windows') and arch != ''")
-	assert.Equal(t, installs, all, "events, one for each installation")
+	assert.Equal(t, installs+1, all, "events: one for each installation, and one for the version that doesn't exist")
 	assert.Equal(t, installs, counted, "counted downloads with version, platform and architecture")
 }
 

@@ -45,8 +45,19 @@ func looksRandom(name string) bool {
 	}
 
 	parts := strings.FieldsFunc(name, func(r rune) bool { return r == '-' || r == '_' || r == '.' })
-	isRandom := func(part string) bool { return isMixed(part) && !isTerm(part) }
-	return len(parts) == 1 || hasUUID(name) || !slices.ContainsFunc(parts, isWord) || slices.ContainsFunc(parts, isRandom)
+	isRandomPart := func(part string) bool { return isMixed(part) && !isTerm(part) }
+	return len(parts) == 1 || hasUUID(name) || !slices.ContainsFunc(parts, isWord) || slices.ContainsFunc(parts, isRandomPart)
+}
+
+// MayHaveCode reports whether a part of a path could be the code of a link that works only once. It errs on that side.
+func MayHaveCode(path string) bool {
+	const minCodeBytes = 8
+	for name := range strings.SplitSeq(path, "/") {
+		if len(name) >= minCodeBytes && looksRandom(name) {
+			return true
+		}
+	}
+	return false
 }
 
 // withoutPathTokens replaces each secret in the path of a URL with {token}. That includes a route after the #.

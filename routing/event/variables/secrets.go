@@ -16,7 +16,7 @@ func IsSecret(name, value string) bool {
 	case n.noun == noSecret, isSetting(value):
 		return false
 	case n.noun == mentioned:
-		return IsRandom(value)
+		return isRandom(value)
 	case n.noun == plural:
 		return !n.isMeasured && !isAmount(value)
 	case n.noun == countable:
@@ -25,8 +25,8 @@ func IsSecret(name, value string) bool {
 	return true
 }
 
-// IsRandom reports whether a value is long and random enough to be a secret, whatever its name.
-func IsRandom(value string) bool {
+// isRandom reports whether a value is long and random enough to be a secret, whatever its name.
+func isRandom(value string) bool {
 	return len(value) >= minRandomBytes && !strings.ContainsAny(value, " /") && looksRandom(value)
 }
 
@@ -186,7 +186,7 @@ func HasSecret(name, value string) bool {
 	isSecret := func(found []string) bool {
 		isFlag := strings.HasPrefix(found[1], "no-") // what follows it is no value
 		isOrdinary := ordinaryInTexts[found[1]] && !strings.HasPrefix(found[0], "--") && strings.Contains(found[0], found[1]+"=")
-		return !isFlag && IsSecret(found[1], found[2]) && (!isOrdinary || IsRandom(found[2]))
+		return !isFlag && IsSecret(found[1], found[2]) && (!isOrdinary || isRandom(found[2]))
 	}
 	for _, form := range namedValues {
 		hasSign := slices.ContainsFunc(form.signs, func(sign string) bool { return strings.Contains(value, sign) })

@@ -35,8 +35,10 @@ func whereAsked(e table.Explanation) (place, sentences string) {
 // addWhereAsked names the origin of a pull or a pip line that the gateway has answered with an error.
 func addWhereAsked(e *table.Explanation) {
 	if e.Fails && e.Status >= http.StatusBadRequest {
-		_, sentences := whereAsked(*e)
-		e.Summary, e.Failure = e.Summary+sentences, e.Failure+sentences
+		if _, sentences := whereAsked(*e); sentences != "" {
+			sentences = "." + sentences // a registry's message may lack the full stop
+			e.Summary, e.Failure = strings.TrimSuffix(e.Summary, ".")+sentences, strings.TrimSuffix(e.Failure, ".")+sentences
+		}
 	}
 }
 
