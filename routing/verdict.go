@@ -62,6 +62,8 @@ func (rq *request) hasCredentials() bool {
 	return false
 }
 
+var codeVariables = []string{"code", "key", "nonce", "ticket"}
+
 // mayWorkOnce reports whether the client has put a value into the location that may be the code of a link. query is the location's.
 func (rq *request) mayWorkOnce(query string) bool {
 	m := &rq.match
@@ -71,7 +73,8 @@ func (rq *request) mayWorkOnce(query string) bool {
 
 	return slices.ContainsFunc(m.Vars, func(v table.Var) bool {
 		isInQuery := m.ByQuery() || strings.Contains(query, "="+v.Value)
-		return !variables.HasShape(v.Name) && (isInQuery || variables.IsSecret(v.Name, v.Value) || variables.MayHaveCode(v.Value))
+		isCode := slices.Contains(codeVariables, v.Name) || variables.IsSecret(v.Name, v.Value) || variables.MayHaveCode(v.Value)
+		return !variables.HasShape(v.Name) && (isInQuery || isCode)
 	})
 }
 

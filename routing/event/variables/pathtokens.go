@@ -31,6 +31,11 @@ var (
 	// isWord matches a plain word, perhaps with a number. Random parts often look like terms, but rarely like this.
 	isWord = regexp.MustCompile(`^(?:[a-z]{3,}\d*|[A-Z][a-z]{3,})$`).MatchString
 
+	// isPlainCode matches the codes that don't mix digits and letters: long numbers, groups of capitals, and letters that often change case.
+	isPlainCode = regexp.MustCompile(`^(?:\d{9,}|[A-Z\d]{4,}(?:-[A-Z\d]{4,}){2,}|[A-Z]?(?:[a-z]{1,2}[A-Z]){4,}[a-z]*)$`).MatchString
+
+	namesVersion = regexp.MustCompile(`(?:^|[-_])v?\d+\.\d+`).MatchString
+
 	isPreset = regexp.MustCompile(`(?:^|[-_])(?i:preset)|Preset`).MatchString
 	hasUUID  = regexp.MustCompile(`[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`).MatchString
 )
@@ -53,7 +58,7 @@ func looksRandom(name string) bool {
 func MayHaveCode(path string) bool {
 	const minCodeBytes = 8
 	for name := range strings.SplitSeq(path, "/") {
-		if len(name) >= minCodeBytes && looksRandom(name) {
+		if len(name) >= minCodeBytes && !namesVersion(name) && (looksRandom(name) || isPlainCode(name)) {
 			return true
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/google/uuid"
@@ -55,5 +56,14 @@ func TestRandomTextsAreNotTakenForWords(t *testing.T) {
 			}
 		}
 		assert.LessOrEqual(t, len(missed), 5, "%s: %q", name, missed)
+	}
+}
+
+func TestCodesOfLinksDifferFromNamesOfBuilds(t *testing.T) {
+	for name := range strings.FieldsSeq("8f3a9c1e7b2d K7QX-29MD-ZP4A ABCD-EFGH-JKLM 4829175530 qZxKpWmRtYbNvLcD eyJhbGciOiJ9.eyJzdWIi.c2lnbmF0") {
+		assert.True(t, MayHaveCode("/dl/"+name+"/rocket.tgz"), name)
+	}
+	for name := range strings.FieldsSeq("v1.13.10 3.13.0rc1 v3.0.0-rc.1 20270109 linux-amd64 RocketSetup.exe gh2changelog_0.7.0_linux_amd64.zip") {
+		assert.False(t, MayHaveCode("/dl/"+name), name)
 	}
 }
