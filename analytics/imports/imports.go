@@ -156,6 +156,9 @@ type Import struct {
 	Tag  uint16 `json:"tag"`
 	tags []byte // see [Match.Tags]
 
+	// LatestTag is the tag of the last record with the time [Summary.To], or nil if that is unknown.
+	LatestTag *uint16 `json:"latest_tag,omitempty"`
+
 	shared bool // this state was written to the spool: see share.go
 }
 

@@ -24,6 +24,31 @@ func (e *RepeatsError) Error() string {
 	return "this pipe seems to repeat imported lines, up to " + e.Until.UTC().Format(time.RFC3339)
 }
 
+// latestRecord is the record with the latest time. It tells the lines of an import from those that another server wrote at the same times.
+type latestRecord struct {
+	time time.Time
+	text []byte
+}
+
+func (l *latestRecord) add(r record) {
+	if !r.event.Time.Before(l.time) {
+		l.time, l.text = r.event.Time, append(l.text[:0], r.text...)
+	}
+}
+
+// tagAt returns the record's tag, or nil if the record has another time.
+func (l *latestRecord) tagAt(at time.Time, key []byte) *uint16 {
+	if l.text == nil || !l.time.Equal(at) {
+		return nil
+	}
+	return new(tagOf(key, l.text))
+}
+
+// endsWith reports whether a line may be the latest one of a finished import.
+func (i *Match) endsWith(line Line) bool {
+	return line.Event.Time.Equal(i.Summary.To) && (i.LatestTag == nil || *i.LatestTag == tagOf(i.Key, line.Text))
+}
+
 // finishedImports returns the imports whose lines a pipe may repeat.
 func (r *run) finishedImports() []Match {
 	return slices.DeleteFunc(slices.Clone(r.q.Records), func(i Match) bool {
@@ -38,8 +63,8 @@ func (r *run) mayRepeatLines() bool {
 	return r.q.IsPipe && err == nil && !hasOwnID && len(r.finishedImports()) > 0
 }
 
-// checkRepeats returns a [*RepeatsError] if the body has the time of an earlier import's last event, and also that of its first event
-// or one well before its last. It ignores the lines of a base, which the run will skip.
+// checkRepeats returns a [*RepeatsError] if the body repeats an earlier import. The body must have that import's latest line, and
+// a line from its beginning or from well before its end. The lines of a base are ignored, because the run will skip them.
 func (r *run) checkRepeats(all knownImports) error {
 	var skipped int64
 	if base, _ := all.base(r.q); base != nil {
@@ -69,7 +94,7 @@ func (r *run) checkRepeats(all knownImports) error {
 				continue
 			}
 
-			hasEnd[n] = hasEnd[n] || at.Equal(to)
+			hasEnd[n] = hasEnd[n] || earlier[n].endsWith(line)
 			hasRest[n] = hasRest[n] || at.Equal(from) || to.Sub(at) > maxDisorder
 			if hasEnd[n] && hasRest[n] {
 				until = timex.Latest(until, to)

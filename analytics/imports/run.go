@@ -41,6 +41,7 @@ type run struct {
 	tally   *tally
 	earlier *Summary // summary of the import that a stream appends to; may be nil
 	hasIDs  bool     // an event had its own unique ID
+	latest  latestRecord
 
 	retaken   int64           // lines that a [recheck] has stored again
 	corrected map[uint64]bool // the events that replaced a row with different content, by [hashOf]
@@ -131,6 +132,7 @@ func (r *run) add(series string, next record, stored bool) {
 		ownID := next.event.UniqueID != ""
 		if !ownID {
 			next.event.UniqueID = event.LineID(series, next.line)
+			r.latest.add(next)
 		}
 		r.addEntry(entry{Event: next.event, ownID: ownID})
 		r.pending.Imported++
@@ -317,6 +319,7 @@ func (m *Manager) finish(r *run, err error) Import {
 	}
 
 	r.state.Summary = r.tally.summary(r.earlier)
+	r.state.LatestTag = r.latest.tagAt(r.state.Summary.To, m.key)
 	if r.q.DryRun {
 		return *r.snapshot()
 	}

@@ -28,6 +28,7 @@ type Stream interface {
 // Line is the result of one line of a [Stream]: an event, the reason why the line is left out, or a problem.
 type Line struct {
 	Number int64
+	Text   []byte // of the record, until the next is read; only [Decoded] sets it
 
 	Event   *event.Event
 	LeftOut string
@@ -334,7 +335,7 @@ func (d decoded) Next() (Line, error) {
 
 		d.body.consume()
 		if next.problem != Skip {
-			return Line{Number: next.line, Event: next.event, Problem: next.problem}, nil
+			return Line{Number: next.line, Text: next.text, Event: next.event, Problem: next.problem}, nil
 		}
 	}
 }

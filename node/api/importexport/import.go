@@ -199,7 +199,7 @@ func respondToImport(w http.ResponseWriter, state wire.Import, err error) error 
 			"finish it first; to import all lines of this file, including those in common, send it with a new "+wire.KeyHeader+" or --key")
 	case isRepeating:
 		return refuse(http.StatusUnprocessableEntity, "repeated-lines", repeats.Error()+", so nothing was stored; import only the later lines, "+
-			"and name new files instead of joining them; if all lines are new, as those of another server, give a new --key")
+			"and name new files instead of joining them; if the lines are new and only look the same, use a new --key")
 	case errors.Is(err, imports.ErrAway):
 		return nodeAway()
 	case errors.Is(err, event.ErrUnavailable):

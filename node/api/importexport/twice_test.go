@@ -92,4 +92,7 @@ func TestAPipeThatRepeatsARotatedLogIsRefused(t *testing.T) {
 	env.importBody("/v2/acme/import", strings.ReplaceAll(lines(1, 5), "{", `{"$package": "rocket", `), pipe)
 	env.importBody("/v2/acme/import", strings.ReplaceAll(lines(1, 5), "{", `{"$package": "left-pad", `), pipe)
 	assert.Equal(t, "42", total(), "after the same times of another package")
+
+	env.importBody(rocketPath, strings.ReplaceAll(lines(1, 30), "{", `{"server": "second", `), pipe)
+	assert.Equal(t, "72", total(), "after the same times of another server")
 }
