@@ -35,8 +35,8 @@ type Failure struct {
 	Platform string `json:"platform,omitempty"`
 	Version  string `json:"version,omitempty"` // of such a file
 
-	// Unconfirmed is true if several clients have missed files of a package at Origin, and no check of a file says so. Path is the last
-	// of them.
+	// Unconfirmed is true if several clients were redirected to missing files at Origin, but no file check has failed yet. Path is
+	// the last of these files.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 
 	// Answer is set if the origin currently refuses files of the package, for example because a quota is exceeded. It holds a
@@ -173,8 +173,10 @@ func missingFiles(s *Statement, p *plan, q Query) {
 		GROUP BY ALL ORDER BY requests DESC, m.package_id, m.path, m.moved`)
 }
 
-// missedDownload selects the redirects to a missing file of some version. Scanners ask every host for files such as /backup.zip.
-const missedDownload = "uncounted = '" + event.Missing + "' AND origin_host IS NOT NULL AND version IS NOT NULL AND NOT bot"
+// missedDownload selects the redirects to a missing file with a version, a platform or the package's name. Scanners ask every host for
+// other files, such as /backup.zip.
+const missedDownload = "uncounted = '" + event.Missing + "' AND origin_host IS NOT NULL AND NOT bot" +
+	" AND (version IS NOT NULL OR platform IS NOT NULL OR contains(lower(path), lower(package)))"
 
 // missingDownloads adds the query for the hosts at which clients miss a package's files. People also ask for versions that never
 // existed, so it takes two clients for one path, or three while no download at the host counts.

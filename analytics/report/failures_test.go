@@ -173,6 +173,11 @@ func TestMissingDownloadsAreUnconfirmedFailuresOfSeveralClients(t *testing.T) {
 		})
 	}
 	const missing = event.Missing
+	unversioned := func(client byte) *event.Event {
+		e := download("unversioned", "", client, time.Minute, missing)
+		e.Package, e.Path = "rocket", "/Rocket.dmg"
+		return e
+	}
 	r := reader(t,
 		download("private", "1.0", 1, 2*time.Minute, missing), download("private", "1.1", 2, time.Minute, missing),
 		download("private", "1.2", 3, 90*time.Second, missing),
@@ -182,6 +187,7 @@ func TestMissingDownloadsAreUnconfirmedFailuresOfSeveralClients(t *testing.T) {
 		download("typos", "9.2", 4, time.Minute, missing),
 		download("one client", "1.0", 1, time.Minute, missing), download("one client", "1.1", 1, time.Minute, missing),
 		download("scanned", "", 1, time.Minute, missing), download("scanned", "", 2, time.Minute, missing),
+		unversioned(1), unversioned(2),
 		download("uploaded", "1.0", 1, time.Hour, missing), download("uploaded", "1.0", 2, time.Hour, missing), download("uploaded", "1.0", 3, time.Minute, ""),
 	)
 
@@ -194,5 +200,7 @@ func TestMissingDownloadsAreUnconfirmedFailuresOfSeveralClients(t *testing.T) {
 	}
 	private := deleted
 	private.PackageID, private.Path, private.Since, private.Requests = "private", "/1.1", now.Add(-2*time.Minute), 3
-	assert.Equal(t, []report.Failure{private, deleted}, got)
+	named := deleted
+	named.PackageID, named.Path = "unversioned", "/Rocket.dmg"
+	assert.Equal(t, []report.Failure{private, deleted, named}, got)
 }
