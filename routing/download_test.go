@@ -29,6 +29,8 @@ func TestTheDestinationDecidesWhatCounts(t *testing.T) {
 				w.Header().Set("Content-Type", "text/html")
 			case strings.Contains(asked, "denied"):
 				w.WriteHeader(http.StatusForbidden)
+			case strings.Contains(asked, "macos"):
+				w.WriteHeader(http.StatusMethodNotAllowed)
 			default:
 				http.NotFound(w, r)
 			}
@@ -43,6 +45,7 @@ func TestTheDestinationDecidesWhatCounts(t *testing.T) {
 			leading("/ticket/{id}.zip", "https://origin.example/rocket.zip?ticket={id}"),
 			leading("/ticket?id={id}", "https://origin.example/{id}/rocket.zip"),
 			leading("/download/{platform}", "https://origin.example/desktop/{platform}/current"),
+			leading("/app/{platform}", "https://origin.example/app/{platform}/current?channel=stable"),
 			counting(leading("/private/{version}.zip", "https://origin.example/private/{version}.zip")),
 		}}
 		list := &releases.List{Marked: "v1.3.0", Releases: []releases.Release{{Tag: "v1.3.0", Files: []releases.File{{Name: "rocket.tgz"}}}}}
@@ -86,6 +89,11 @@ func TestTheDestinationDecidesWhatCounts(t *testing.T) {
 			{"/download/help", "", "", ""},
 			{"/download/denied", browser, event.Visit, "/denied/current"},
 			{"/download/plan9", browser, event.Missing, "/plan9/current"},
+			{"/download/macos", browser, "", "/macos/current"},
+			{"/download/windows?fbclid=IwAR0&ref=news", browser, "", ""},
+			{"/download/help?ref=news", browser, event.Visit, ""},
+			{"/download/plan9?key=once", browser, event.Visit, "/plan9/current"},
+			{"/app/windows?l=once&utm_source=blog", browser, "", "/windows/current?channel=stable"},
 		} {
 			asked = ""
 			require.Regexp(t, "^302 ", g.get(t, tt.path, slices.DeleteFunc([]string{tt.header}, func(h string) bool { return h == "" })...), tt)

@@ -184,6 +184,7 @@ func (x *explainer) describeDelivery(h *handler, w *response) {
 	if s.location != s.chosen {
 		x.Summary += " The host's latest release was withdrawn, so clients get an earlier one."
 	}
+	x.MayBePrivate = route.Counts != nil && *route.Counts && !route.AlwaysProxy
 	if route.AlwaysProxy {
 		x.Summary += " The gateway sends the file itself, unless it is too large."
 	}
@@ -211,21 +212,29 @@ func (x *explainer) describeVerdict() {
 		return
 	}
 
-	verdict, toAsk := rq.knownVerdict(rq.steps.location)
+	mayBeVisit := x.Counting == table.CountingOfPage
+	omitsQuery := mayBeVisit && rq.hasQuery()
+
+	verdict, toAsk := rq.knownVerdict(rq.steps.location, omitsQuery)
 	if toAsk != "" {
 		verdict = rq.gateway.opts.Destinations.AskNow(rq.r.Context(), toAsk)
 	}
+	isUnanswered := toAsk != "" && verdict == destination.Unknown
 
 	switch {
-	case verdict == destination.Missing:
+	case verdict == destination.Missing && !omitsQuery:
 		x.Counting = "no (the host has no such file)"
-	case x.Counting != table.CountingOfPage:
+	case !mayBeVisit && isUnanswered && strings.HasPrefix(x.Counting, "yes"):
+		x.Counting = "yes (the host doesn’t say whether it has the file)"
+	case !mayBeVisit:
 	case verdict == destination.File:
 		x.Counting = "yes (the host sends a file)"
+	case verdict == destination.OnlyGet:
+		x.Counting = "yes (the host refuses HEAD requests, so it may send a file)"
 	case verdict == destination.Page:
 		x.Counting = "not for browsers (the host sends a page)"
 	case toAsk != "":
-		x.Counting = "not for browsers (the host doesn’t tell what it sends)"
+		x.Counting = "not for browsers (the host’s content is unknown)"
 	}
 }
 

@@ -121,9 +121,7 @@ func (g *Gateway) findRequested(rq *request, p *catalog.Package, query url.Value
 	}
 	rq.steps.noteInstallError(err)
 
-	if _, isWithdrawn := errors.AsType[releases.WithdrawnError](err); isWithdrawn {
-		rq.recordIfWithdrawn(err)
-	} else if err != nil {
+	if err != nil && !rq.recordIfWithdrawn(err) {
 		rq.record(&table.Rule{Package: p, Route: new(catalog.Route)}, func(e *event.Event) {
 			e.Type, e.Status, e.Uncounted = event.BinaryDownload, http.StatusNotFound, event.Missing
 			variables.SetPlatform(e, system.OS+"-"+system.Arch)

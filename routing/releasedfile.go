@@ -55,17 +55,18 @@ func (g *Gateway) sendReleasedFile(rq *request, f releasedFile, system install.S
 	})
 }
 
-// recordIfWithdrawn records that a released file was refused, if the reason is a withdrawal.
-func (rq *request) recordIfWithdrawn(reason error) {
+// recordIfWithdrawn records that a released file was refused, if the reason is a withdrawal. It reports whether that is so.
+func (rq *request) recordIfWithdrawn(reason error) bool {
 	withdrawn, ok := errors.AsType[releases.WithdrawnError](reason)
 	if !ok {
-		return
+		return false
 	}
 
 	rq.record(&table.Rule{Package: withdrawn.Package, Route: new(catalog.Route)}, func(e *event.Event) {
 		e.Type, e.Version = event.BinaryDownload, withdrawn.Withdrawal.Version
 		e.Status, e.Uncounted = http.StatusGone, event.Withdrawn
 	})
+	return true
 }
 
 // chooseByRoute looks for a route of a package that leads to a location. It returns where that route

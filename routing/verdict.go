@@ -11,9 +11,9 @@ import (
 	"github.com/tallygate/tallygate/routing/table"
 )
 
-// knownVerdict returns what is known about the location to which a route has redirected. If its host should be asked, toAsk is the
-// URL for that. It doesn't allocate for a known verdict.
-func (rq *request) knownVerdict(location string) (verdict destination.Verdict, toAsk string) {
+// knownVerdict returns the known verdict on the location of a redirect. If the host should be asked, toAsk is the URL for that.
+// With omitsQuery, the verdict is on the location without the client's parameters. knownVerdict doesn't allocate for a known verdict.
+func (rq *request) knownVerdict(location string, omitsQuery bool) (verdict destination.Verdict, toAsk string) {
 	opts := &rq.gateway.opts
 	switch {
 	case opts.Destinations == nil, location == "", rq.sentFile, routeCounts(rq.match.Rule, false) != nil:
@@ -24,10 +24,14 @@ func (rq *request) knownVerdict(location string) (verdict destination.Verdict, t
 
 	location, _, _ = strings.Cut(escape(location, &locationBytes), "#")
 	address, query, _ := strings.Cut(location, "?")
-	switch query = withoutCampaign(query); {
+	if omitsQuery {
+		query = withoutLast(query, rq.isClientsParameter)
+	}
+
+	switch query = withoutLast(query, isCampaign); {
 	case query == "":
 		location = address
-	case withoutCampaign(rq.query) != "":
+	case rq.hasQuery() && !omitsQuery:
 		return destination.Unknown, "" // the client's link may work only once
 	default:
 		location = location[:len(address)+len("?")+len(query)]
@@ -39,11 +43,22 @@ func (rq *request) knownVerdict(location string) (verdict destination.Verdict, t
 	return destination.Unknown, location
 }
 
-// withoutCampaign returns a query without the parameters named utm_* at its end, where those of a client are.
-func withoutCampaign(query string) string {
+// hasQuery reports whether the request has parameters other than those of a campaign.
+func (rq *request) hasQuery() bool { return withoutLast(rq.query, isCampaign) != "" }
+
+func isCampaign(name string) bool { return strings.HasPrefix(name, "utm_") }
+
+// isClientsParameter reports whether the route's outgoing URL lacks a parameter.
+func (rq *request) isClientsParameter(name string) bool {
+	outgoing := *rq.match.Rule.Route.OutgoingURL
+	return !strings.Contains(outgoing, "?"+name+"=") && !strings.Contains(outgoing, "&"+name+"=")
+}
+
+// withoutLast removes the matching parameters from the end of a query. That is where a route appends those of the client.
+func withoutLast(query string, matches func(name string) bool) string {
 	for query != "" {
 		last := strings.LastIndexByte(query, '&')
-		if parameter := query[last+1:]; parameter != "" && !strings.HasPrefix(parameter, "utm_") {
+		if name, _, _ := strings.Cut(query[last+1:], "="); name != "" && !matches(name) {
 			break
 		}
 		query = query[:max(last, 0)]

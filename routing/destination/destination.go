@@ -31,9 +31,11 @@ const (
 	entryBytes    = 256 // besides the URL
 )
 
-// lifetimes says how long each verdict is remembered. A file may be uploaded at any moment, so Missing only stands in for a new
-// answer while the host's limit is nearly used up.
-var lifetimes = [...]time.Duration{Unknown: 10 * time.Second, File: 10 * time.Minute, Page: 10 * time.Minute, Missing: 2 * time.Second}
+// lifetimes has the time for which each verdict is remembered. A file may be uploaded at any moment, so a remembered Missing is used
+// only while the host's limit is nearly reached.
+var lifetimes = [...]time.Duration{
+	Unknown: 10 * time.Second, Missing: 2 * time.Second, File: 10 * time.Minute, Page: 10 * time.Minute, OnlyGet: 10 * time.Minute,
+}
 
 // Verdicts finds and remembers the verdicts on URLs. It is safe for concurrent use.
 type Verdicts struct {

@@ -69,7 +69,10 @@ func TestVerdictsOnAnswers(t *testing.T) {
 			"/200?Content-Type=Text/HTML": destination.Page, "/200?Content-Type=application/xhtml%2Bxml": destination.Page,
 			"/200?Content-Type=": destination.Page,
 
-			"/403": destination.Unknown, "/405": destination.Unknown, "/500": destination.Unknown, "/hangs": destination.Unknown,
+			"/405": destination.OnlyGet, "/302?Location=/403%3FSignature=1": destination.OnlyGet,
+
+			"/403?Signature=1": destination.Unknown, "/302?Location=/403%3FContent-Type=text/html": destination.Unknown,
+			"/403": destination.Unknown, "/500": destination.Unknown, "/hangs": destination.Unknown,
 			"/404?Cf-Mitigated=challenge": destination.Unknown,
 		} {
 			began, gets := time.Now(), h.gets.Load()

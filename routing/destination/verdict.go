@@ -18,6 +18,7 @@ const (
 	File
 	Page    // HTML, or content without a type
 	Missing // 404 or 410
+	OnlyGet // the host refuses HEAD, as programs and signed links that deliver files often do
 )
 
 // Exists reports whether the URL delivers something.
@@ -28,10 +29,24 @@ func ask(ctx context.Context, client *origin.Client, url string) Verdict {
 	ctx, cancel := context.WithTimeout(ctx, Wait)
 	defer cancel()
 
-	if verdict := verdictOf(client.HeadUncounted(ctx, url)); verdict != Missing {
+	resp, err := client.HeadUncounted(ctx, url)
+	switch verdict := verdictOf(resp, err); {
+	case err == nil && refusesHead(resp, url):
+		return OnlyGet
+	case verdict != Missing:
 		return verdict
 	}
 	return verdictOf(client.GetUncounted(ctx, url, http.Header{"Range": {"bytes=0-0"}}))
+}
+
+// refusesHead reports whether the response for a URL is about the method. A bucket answers 403 if a link was signed for GET, whereas
+// a wall against bots sends a page.
+func refusesHead(resp *http.Response, url string) bool {
+	if resp.StatusCode == http.StatusForbidden {
+		last := resp.Request.URL
+		return last.RawQuery != "" && last.String() != url && isFile(resp.Header)
+	}
+	return resp.StatusCode == http.StatusMethodNotAllowed || resp.StatusCode == http.StatusNotImplemented
 }
 
 // verdictOf judges the result of a request, and closes its body.

@@ -37,6 +37,8 @@ type Explanation struct {
 	IsElsewhere bool   `json:"-"` // the host isn't the gateway's, and no owner has added it
 	Caveat      string `json:"-"` // what the outcome depends on besides the request, in sentences
 
+	MayBePrivate bool `json:"-"` // the route has counts: true, so its host may hide the file from anonymous clients
+
 	Unanswered bool   `json:"-"` // an origin didn't answer in time, so the response is unknown
 	OnlyCounts bool   `json:"-"` // the route has no outgoing URL, and answers with a receipt
 	Pinned     string `json:"-"` // the version that a command for a Python project asks for

@@ -59,6 +59,8 @@ type Finding struct {
 
 	// IsPassedOn is true if the gateway answers with success although it wasn't found, and clients get nothing that they can use.
 	IsPassedOn bool
+
+	IsMissing bool // the server has answered 404 or 410
 }
 
 // Check checks whether the origins of a package have its content. sample is the tag or digest of an image, the
@@ -322,7 +324,7 @@ func (o *Origins) follow(ctx context.Context, f Finding, address string, mayBePa
 	case a.Limited:
 		f.Text = "The server’s rate limit or quota is exceeded."
 	case a.Missing():
-		f.Text = "The server has no file at this URL."
+		f.IsMissing, f.Text = true, "The server has no file at this URL."
 	case a.Withheld() && (a.Status == http.StatusUnauthorized || a.Status == http.StatusForbidden):
 		f.Text = "The server denies access without credentials."
 	default:

@@ -87,6 +87,9 @@ func Judge(ctx context.Context, e table.Explanation, check CheckFunc) Verdict {
 		v.Detail = findings[0].Origin + " has just answered. " + findings[0].Text
 	case findings[i].Unsure:
 		return Verdict{Unsure, unchecked, findings[i].Text, v.LeadsTo}
+	case findings[i].IsMissing && e.MayBePrivate:
+		const title = " fails for clients that aren’t signed in to its host."
+		return Verdict{Unsure, what + title, findings[i].Origin + ": " + findings[i].Text, v.LeadsTo}
 	case i > 0:
 		return Verdict{Unsure, what + " fails at a mirror.", findings[i].Origin + ": " + findings[i].Text, v.LeadsTo}
 	case !findings[i].IsPassedOn && isServedWithout(e, findings[i]):
