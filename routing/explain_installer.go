@@ -9,7 +9,7 @@ import (
 	"github.com/tallygate/tallygate/routing/protocol/install"
 )
 
-// describeInstallation says what becomes of the request of an install script, or for one. Both get status 200, also if the user
+// describeInstallation describes the result of a request for an install script, or from one. Both get status 200, even if the user
 // then only sees an error.
 func (x *explainer) describeInstallation() {
 	const printsError = "The install script can only print an error: "

@@ -23,7 +23,7 @@ type OpeningKey struct {
 	// or files lack the key.
 	Stays bool
 
-	// Note says that the closed value was kept. It is a format for the name of the object.
+	// Note is the message for a closed value that was kept. It is a format with the object's name as its argument.
 	Note string
 
 	keepClosed func(object, other any) bool
@@ -36,7 +36,7 @@ func (k OpeningKey) KeepClosed(object, other any) bool { return k.keepClosed(obj
 // Values of [OpeningKey.Stays].
 const stays, closes = true, false
 
-// OpeningKeys says which value of each key is the closed one. Withdrawals are missing, because storing a package can only add to them:
+// OpeningKeys defines the closed value of each key. Withdrawals are missing, because storing a package can only add to them:
 // see [View.WithWithdrawalsOf].
 var OpeningKeys = []OpeningKey{
 	opening("hide_front_page", stays, "the front page of %s stays hidden",

@@ -207,7 +207,7 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 	return exitRefused
 }
 
-// cleanupTime is how long a command may go on after its context has ended, such as to remove an unfinished file.
+// cleanupTime is how long a command may run after its context has ended, for example to remove an unfinished file.
 const cleanupTime = 3 * time.Second
 
 // runCommandLine parses the arguments, runs their command, and returns the exit code.

@@ -96,7 +96,7 @@ type target struct {
 	location     string // URL; empty if unknown
 	host         string
 	failover     bool // the route has other origins, which are used while this one is down
-	mayBePrivate bool // the route has counts: true, which is how an owner says that the host may hide files from strangers
+	mayBePrivate bool // the route has counts: true, so its host may hide files from anonymous clients
 	anything     bool // the route matches any path, so clients may ask for files that never existed
 }
 

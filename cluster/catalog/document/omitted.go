@@ -10,7 +10,7 @@ import (
 )
 
 // A key that an entry leaves out usually gets its default. But people also change objects on the admin pages, and a CI job then
-// applies a file that knows nothing about it. So a key stays as it is if [catalog.OpeningKeys] says so, or if its default would move
+// applies a file without that change. So a key stays as it is if [catalog.OpeningKeys] requires that, or if its default would move
 // an address, or discard what people add on the pages. null is the same as leaving the key out.
 
 // statedKey is a key that an export writes even if it has its default, because a file without it might leave its value as it is.

@@ -118,7 +118,7 @@ func (h *Handler) addHistory(ctx context.Context, q *imports.Request, view *cata
 		return nil
 	}
 
-	// The lines of access logs are told from each other by their IDs alone, which needs no store.
+	// The IDs alone identify the lines of access logs, so these need no store.
 	needsStore := !q.DryRun && (!q.AccessLog || len(q.Undone) > 0)
 
 	query := lookup.Query{Owners: view.NamesOf(q.Owner), Target: q.Target, ID: q.Appends, KeyID: imports.KeyID(q.Key)}

@@ -143,7 +143,7 @@ func (d *decisions) asSuccessor(p *catalog.Package, other catalog.Package) *cata
 		other.Telemetry = catalog.TelemetryChange{}.Apply(own)
 	}
 
-	// Nothing tells whether the tokens of an applied file are newer than the backup's, or were revoked before it.
+	// It is unknown whether the tokens of an applied file are newer than the backup's, or were revoked before it.
 	wereReplaced := slices.ContainsFunc(d.recent[catalog.Ref{Kind: catalog.KindPackage, ID: other.ID}], changesTokens)
 	if d.recent != nil && !wereReplaced && p.Events != nil && p.Events.Restricted && other.Events != nil {
 		other.Events = new(*other.Events)
@@ -242,7 +242,7 @@ func (d *decisions) lastTokens(p *catalog.Package, audited *catalog.EventAccess)
 		return record.Events
 	}
 
-	// Catalogs of format 13 only tell whether the tokens were changed. Any of them may have been revoked then.
+	// Catalogs of format 13 only record whether the tokens were changed. Any of them may have been revoked then.
 	if !audited.Restricted || !slices.ContainsFunc(d.updatesOf(p), changesTokens) {
 		return p.Events
 	}

@@ -168,7 +168,7 @@ func (d *decisions) wentWith(object catalog.Ref, parent string) bool {
 	return false
 }
 
-// keep applies the operations that repeat a decision, unless they would leave nobody in charge. note says what they do.
+// keep applies the operations that repeat a decision, unless they would remove the last operator or owner. note describes them.
 func (d *decisions) keep(note string, ops ...catalog.Op) {
 	before := d.store.View()
 	result, _ := d.store.Apply(catalog.NewCommand(d.now, restoreActor, ops...))

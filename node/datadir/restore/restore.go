@@ -55,7 +55,7 @@ type Result struct {
 	SetAside    string   // the folder to which an unreadable database was moved, or ""
 	HasCatalog  bool     // the directory has a catalog, from the backup or from before
 
-	// Paused says why the restored cluster is a paused copy, or is empty if it isn't; see [catalog.Setup.Paused].
+	// Paused is the reason why the restored cluster is a paused copy, or empty; see [catalog.Setup.Paused].
 	Paused string
 
 	Retention *time.Duration // the retention saved in the directory; zero: forever; nil: unknown

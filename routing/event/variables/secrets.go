@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// One rule knows a secret by its name, in a query, a URL and a body alike. English names end with the noun that says what a value is:
-// npm_token is a token, but tokens_used and token_type aren't. The value has a say too, because has_password=true reveals nothing.
+// Secrets are recognized by their names, in queries, URLs and bodies alike. The last noun of an English name describes the value:
+// npm_token is a token, but tokens_used and token_type aren't. The value matters too, because has_password=true reveals nothing.
 
 // IsSecret reports whether a variable or a parameter is a password, a token or another credential. It doesn't allocate.
 func IsSecret(name, value string) bool {
@@ -43,7 +43,7 @@ var (
 	isMeasurement = regexp.MustCompile(`^\d{1,6}(?:\.\d+)?(?:e-\d+)?$`).MatchString
 )
 
-// noun says what a name's noun makes of its value.
+// noun classifies the last noun of a name.
 type noun int
 
 const (
