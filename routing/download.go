@@ -64,9 +64,10 @@ func (g *Gateway) recordDownload(rq *request, location, host string) {
 	d.isBuild = !isScript && rq.isBuild(e, file)
 
 	// Sites add parameters such as ?ref= to a link. A visit wouldn't count anyway, so it can only gain from a question without them.
-	d.omitsQuery = d.mayBeVisit && rq.hasQuery()
+	omitsQuery := d.mayBeVisit && rq.hasQuery()
+	d.staysVisit = omitsQuery || d.mayBeVisit && m.Rule.Kind == table.CatchAllRule
 
-	verdict, toAsk := rq.knownVerdict(location, d.omitsQuery)
+	verdict, toAsk := rq.knownVerdict(location, omitsQuery)
 	if toAsk != "" {
 		g.holdDownload(repeat.CloneEvent(e), d, rq.question(e, toAsk))
 		return
@@ -84,7 +85,7 @@ type download struct {
 	yieldsToBuild bool // it is the project's install script, which counts until its build follows
 	isBuild       bool
 	mayBeVisit    bool // it counts only if the destination sends a file
-	omitsQuery    bool // the verdict is on the location without the client's query
+	staysVisit    bool // a missing destination is no failed download, because it may be a page, or need the client's query
 }
 
 // holdDownload records a download when its host has answered, or has failed to.
@@ -96,7 +97,7 @@ func (g *Gateway) holdDownload(e *event.Event, d download, q destination.Questio
 // a wall against bots.
 func (g *Gateway) judgeDownload(e *event.Event, d download, verdict destination.Verdict) {
 	switch {
-	case verdict == destination.Missing && !d.omitsQuery:
+	case verdict == destination.Missing && !d.staysVisit:
 		e.Countable, e.Uncounted = false, event.Missing
 		g.repeats.Forget(e, d.query)
 	case d.mayBeVisit && verdict != destination.File && verdict != destination.OnlyGet:

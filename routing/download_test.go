@@ -46,6 +46,7 @@ func TestTheDestinationDecidesWhatCounts(t *testing.T) {
 			leading("/ticket?id={id}", "https://origin.example/{id}/rocket.zip"),
 			leading("/download/{platform}", "https://origin.example/desktop/{platform}/current"),
 			leading("/app/{platform}", "https://origin.example/app/{platform}/current?channel=stable"),
+			leading("/*", "https://origin.example/site/*"),
 			counting(leading("/private/{version}.zip", "https://origin.example/private/{version}.zip")),
 		}}
 		list := &releases.List{Marked: "v1.3.0", Releases: []releases.Release{{Tag: "v1.3.0", Files: []releases.File{{Name: "rocket.tgz"}}}}}
@@ -77,6 +78,8 @@ func TestTheDestinationDecidesWhatCounts(t *testing.T) {
 			{"/cdn/9.9.9/rocket.tgz", "Cookie: session=s3cret", "", ""},
 			{"/once/Hq7vLm2Xc9RbT4wZk8Nd/rocket.zip", "", "", ""},
 			{"/once/K7QX-29MD-ZP4A/rocket.zip", "", "", ""},
+			{"/once/aB3xK9/rocket.zip", "", "", ""},
+			{"/ticket/stable.zip", "", event.Missing, "?ticket=stable"},
 			{"/ticket/4711.zip", "", "", ""},
 			{"/ticket?id=4711", "", "", ""},
 			{"/private/9.9.9.zip", "", "", ""},
@@ -89,6 +92,7 @@ func TestTheDestinationDecidesWhatCounts(t *testing.T) {
 			{"/download/help", "", "", ""},
 			{"/download/denied", browser, event.Visit, "/denied/current"},
 			{"/download/plan9", browser, event.Missing, "/plan9/current"},
+			{"/docs/1.2/typo", browser, event.Visit, "/site/docs/1.2/typo"},
 			{"/download/macos", browser, "", "/macos/current"},
 			{"/download/windows?fbclid=IwAR0&ref=news", browser, "", ""},
 			{"/download/help?ref=news", browser, event.Visit, ""},

@@ -219,6 +219,7 @@ func (x *explainer) describeVerdict() {
 	if toAsk != "" {
 		verdict = rq.gateway.opts.Destinations.AskNow(rq.r.Context(), toAsk)
 	}
+	x.MayWorkOnce = verdict == destination.Unknown && toAsk == "" && rq.hasOneTimeLink()
 	isUnanswered := toAsk != "" && verdict == destination.Unknown
 
 	switch {

@@ -43,6 +43,12 @@ func (rq *request) knownVerdict(location string, omitsQuery bool) (verdict desti
 	return destination.Unknown, location
 }
 
+// hasOneTimeLink reports whether the location that an explanation has noted may work only once.
+func (rq *request) hasOneTimeLink() bool {
+	_, query, _ := strings.Cut(rq.steps.location, "?")
+	return query != "" && rq.hasQuery() && !rq.match.ByQuery() || rq.mayWorkOnce(query)
+}
+
 // hasQuery reports whether the request has parameters other than those of a campaign.
 func (rq *request) hasQuery() bool { return withoutLast(rq.query, isCampaign) != "" }
 
@@ -87,7 +93,7 @@ func (rq *request) mayWorkOnce(query string) bool {
 	}
 
 	return slices.ContainsFunc(m.Vars, func(v table.Var) bool {
-		isInQuery := m.ByQuery() || strings.Contains(query, "="+v.Value)
+		isInQuery := (m.ByQuery() || strings.Contains(query, "="+v.Value)) && !variables.IsWord(v.Value)
 		isCode := slices.Contains(codeVariables, v.Name) || variables.IsSecret(v.Name, v.Value) || variables.MayHaveCode(v.Value)
 		return !variables.HasShape(v.Name) && (isInQuery || isCode)
 	})

@@ -37,6 +37,7 @@ type Explanation struct {
 	IsElsewhere bool   `json:"-"` // the host isn't the gateway's, and no owner has added it
 	Caveat      string `json:"-"` // what the outcome depends on besides the request, in sentences
 
+	MayWorkOnce  bool `json:"-"` // a request for the location may use up the client's link
 	MayBePrivate bool `json:"-"` // the route has counts: true, so its host may hide the file from anonymous clients
 
 	Unanswered bool   `json:"-"` // an origin didn't answer in time, so the response is unknown

@@ -11,6 +11,7 @@ import (
 
 const (
 	minRandomBytes = 16
+	maxWordBytes   = 12
 	tokenDepth     = 2 // folders between the purpose and the secret, as in /reset/USER/SECRET
 )
 
@@ -58,12 +59,24 @@ func looksRandom(name string) bool {
 func MayHaveCode(path string) bool {
 	const minCodeBytes = 8
 	for name := range strings.SplitSeq(path, "/") {
-		if len(name) >= minCodeBytes && !namesVersion(name) && (looksRandom(name) || isPlainCode(name)) {
+		if len(name) >= minCodeBytes && !namesVersion(name) && (looksRandom(name) || isPlainCode(name)) || isShortCode(name) {
 			return true
 		}
 	}
 	return false
 }
+
+// isShortCode reports whether a name looks like the code of a link shortener, such as aB3xK9.
+func isShortCode(name string) bool {
+	const shortest, longest = 6, 7
+	if len(name) < shortest || len(name) > longest || strings.ContainsAny(name, "._-") {
+		return false
+	}
+	return strings.ToLower(name) != name && strings.ToUpper(name) != name && isMixed(name) && !isTerm(name)
+}
+
+// IsWord reports whether a value is a plain word, such as "stable".
+func IsWord(value string) bool { return len(value) <= maxWordBytes && isWord(value) }
 
 // withoutPathTokens replaces each secret in the path of a URL with {token}. That includes a route after the #.
 func withoutPathTokens(address string) string {

@@ -124,6 +124,8 @@ func TestVerdicts(t *testing.T) {
 		"works : The gateway answers it without an origin.":                          {URL: "https://get.test/x", Package: file()},
 		"unsure : The origin didn’t answer in time.":                                 {URL: "https://get.test/x", Package: file(), Unanswered: true},
 		"fails : The route has no outgoing URL":                                      {URL: "https://get.test/1.2/linux.tgz", Package: file(), OnlyCounts: true},
+		"unsure : The link has a query or a code":                                    {URL: "https://get.test/x", Package: file(), Location: "https://o.test/200?key=1", MayWorkOnce: true},
+		"unsure o.test/404: o.test: The server has no file":                          {URL: "https://get.test/x", Package: file(), Location: "https://o.test/404", MayBePrivate: true},
 		"fails : No route.":                                                          {Fails: true, Failure: "No route."},
 		"unsure o.test/500: o.test: The server responded":                            {URL: "https://get.test/x", Package: file(), Location: "https://o.test/500", Status: 200}, // from the cache
 		"works cr.test/200:1: cr.test has just answered. Image":                      pull("200", "/manifests/1"),
