@@ -68,7 +68,7 @@ func Judge(ctx context.Context, e table.Explanation, check CheckFunc) Verdict {
 	case e.OnlyCounts && namesProgram(e.URL):
 		return Verdict{Outcome: Fails, Title: what + " fails.", Detail: "The route has no outgoing URL, so clients get a line of JSON in place of the file."}
 	case e.MayWorkOnce:
-		return Verdict{Outcome: Unsure, Title: unchecked, Detail: "The link has a query or a code, so it may work only once. A check could use it up."}
+		return Verdict{Outcome: Unsure, Title: unchecked, Detail: "The link has a query or a code, and may work only once. To check the file, ask for a link without them."}
 	case p == nil:
 		return v
 	}
