@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// reserve is the number of requests in each hour's quota that are kept for [Urgent] requests.
-const reserve = 10
+// maxReserve is the largest number of requests in a quota that are kept for [Urgent] requests.
+const maxReserve = 10
 
 // Quota is a transport that lets several readers share the rate limits of services. It sends one request at a time to each
 // service. If the limit doesn't allow a request, Quota doesn't send it, and returns a rate-limit response itself.
@@ -50,6 +50,8 @@ func Optional(ctx context.Context) context.Context {
 
 // allows reports whether enough of the limit is left for a request.
 func (a *account) allows(ctx context.Context) bool {
+	reserve := min(maxReserve, a.limit/6) // a limit of five requests a second has none
+
 	switch {
 	case ctx.Value(optionalKey{}) != nil:
 		return a.left > reserve && a.left >= a.limit/2

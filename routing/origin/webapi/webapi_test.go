@@ -174,11 +174,27 @@ func TestPagesHaveEachItemOnce(t *testing.T) {
 	}
 }
 
+func TestASmallLimitHasNoReserve(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		quota := &Quota{Now: time.Now, Transport: service(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("X-Ratelimit-Limit", "5")
+			w.Header().Set("X-Ratelimit-Remaining", "4")
+			w.Header().Set("X-Ratelimit-Reset", fmt.Sprint(time.Now().Add(time.Second).Unix()))
+			fmt.Fprint(w, 1)
+		})}
+		for range 3 {
+			_, err := clientOf(quota).Get(t.Context(), "/x", new(int))
+			assert.NoError(t, err)
+		}
+	})
+}
+
 func TestQuotaKeepsAReserveForUrgentRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sent := 0
 		quota := &Quota{Now: time.Now, Transport: service(func(w http.ResponseWriter, _ *http.Request) {
 			sent++
+			w.Header().Set("X-Ratelimit-Limit", "60")
 			w.Header().Set("X-Ratelimit-Remaining", strconv.Itoa(max(15-sent, 0)))
 			w.Header().Set("X-Ratelimit-Reset", fmt.Sprint(time.Now().Add(48*time.Hour).Unix())) // its clock is wrong
 		})}
