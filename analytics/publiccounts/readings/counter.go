@@ -1,0 +1,213 @@
+package readings
+
+import "math"
+
+const (
+	// longestStep is the longest time between two readings whose days are called exact, in seconds.
+	longestStep = secondsPerDay * 3 / 2
+
+	// A fall is a dip if the counter recovers within dipReadings, or within longDipReadings by one jump.
+	dipReadings     = 3
+	longDipReadings = 30
+
+	// A counter that doesn't move has stalled if a usual day has busyDay downloads. Before it has a usual day, it needs a total of
+	// busyTotal. After longestStall seconds, the project has simply become quiet.
+	busyDay      = 20
+	busyTotal    = 10_000
+	longestStall = 30 * secondsPerDay
+
+	week = 7
+)
+
+// point is the level of a counter at a time. The step before it begins at the previous point.
+type point struct {
+	at, level int64
+	restarts  bool // the step is unknown
+	isUnsure  bool // the step is an estimate, however short it is
+}
+
+// Counter is the rule for a service that publishes only a total, which should never fall. It uses Total, Undated and Since.
+//
+// Each rise is divided over the time between its two readings. Readings from a stall, a dip or a false peak are left out, so their days
+// are unknown at first, and estimates later. After a fall that lasts, counting continues from the new level. The total is the first
+// reading plus all accepted rises.
+//
+// The first day of opening, and that of its last reading, have only a part of their count.
+func Counter(opening History, list []Reading) History {
+	points, total := acceptedPoints(opening, list)
+
+	c := calendarOf(opening, len(list))
+	if len(c.counts) > 0 {
+		c.counts[0] = Unknown
+	}
+	if len(points) > 0 {
+		c.divide(withoutStalls(points))
+	}
+
+	h := c.history(opening, list)
+	h.Total = total
+	return h
+}
+
+// acceptedPoints returns the levels of a counter that never fall, except where it restarts, and its total.
+func acceptedPoints(opening History, list []Reading) (points []point, total int64) {
+	points = make([]point, 0, len(list)+1)
+	if !opening.Read.IsZero() {
+		points = append(points, point{at: opening.Read.Unix(), level: opening.Total})
+	}
+
+	for _, r := range list {
+		lastValid := r.At - 1 // a clock may have been set back
+		if r.Since != 0 {
+			lastValid = min(r.Since, lastValid)
+		}
+		for len(points) > 1 && points[len(points)-1].at > lastValid {
+			points = points[:len(points)-1]
+		}
+
+		total += r.Undated
+		points = append(points, point{at: r.At, level: r.Total - total, restarts: len(points) > 0 && points[len(points)-1].at >= r.At})
+	}
+
+	points = withoutFalls(points)
+	for i, p := range points {
+		if i == 0 {
+			total += p.level
+		} else if !p.restarts {
+			total += p.level - points[i-1].level
+		}
+	}
+	return points, total
+}
+
+// withoutFalls decides at each fall whether it is a dip, the end of a false peak, or a restart. It leaves out the last points if
+// that is still open.
+func withoutFalls(points []point) []point {
+	kept := make([]point, 0, len(points))
+	for i := 0; i < len(points); i++ {
+		p := points[i]
+		if len(kept) == 0 || p.restarts || p.level >= kept[len(kept)-1].level {
+			kept = append(kept, p)
+			continue
+		}
+
+		sound := beforePeak(kept, p.level)
+		switch dip := dipLength(points[i:], kept[len(kept)-1].level); {
+		case dip > 0:
+			kept, i = kept[:sound], i+dip-1
+		case len(points)-i <= dipReadings:
+			return kept[:sound]
+		default:
+			p.restarts = sound == len(kept)
+			kept = append(kept[:sound], p)
+		}
+	}
+	return kept
+}
+
+// beforePeak returns the number of points without those at their end that may be a false peak, given the level to which they fall.
+func beforePeak(points []point, level int64) int {
+	last := len(points) - 1
+	fall := points[last].level - level
+
+	for i := last; i > max(last-dipReadings, 0) && !points[i].restarts; i-- {
+		isJump := points[i].level-points[i-1].level >= fall/2
+		if points[i-1].level <= level && (i == last || isJump) {
+			return i
+		}
+	}
+	return len(points)
+}
+
+// dipLength returns after how many points a counter that has fallen is back at its peak, or zero. A counter that has restarted
+// gets there too, but in small steps.
+func dipLength(points []point, peak int64) int {
+	fall := peak - points[0].level
+	for i := 1; i < min(len(points), longDipReadings+1); i++ {
+		if points[i].level < peak {
+			continue
+		}
+
+		isJump := points[i].level-points[i-1].level >= fall/2
+		lasts := i+1 == len(points) || points[i+1].level >= peak
+		if i <= dipReadings || isJump && lasts {
+			return i
+		}
+	}
+	return 0
+}
+
+// withoutStalls leaves out the points at which a busy counter hasn't moved. It may have stopped during the step before them, so that
+// step becomes an estimate.
+func withoutStalls(points []point) []point {
+	kept := make([]point, 0, len(points))
+	for i := 0; i < len(points); {
+		kept = append(kept, points[i])
+
+		end := i + 1
+		for end < len(points) && points[end].level == points[i].level && !points[end].restarts {
+			end++
+		}
+
+		if end > i+1 && points[end-1].at-points[i].at <= longestStall && isBusy(kept) {
+			kept[len(kept)-1].isUnsure = true
+		} else {
+			kept = append(kept, points[i+1:end]...)
+		}
+		i = end
+	}
+	return kept
+}
+
+// isBusy reports whether a day without downloads is implausible after some points.
+func isBusy(points []point) bool {
+	var rates []float64
+	for i := len(points) - 1; i > 0 && len(rates) < week; i-- {
+		if a, b := points[i-1], points[i]; !b.restarts {
+			rates = append(rates, float64(b.level-a.level)*secondsPerDay/float64(b.at-a.at))
+		}
+	}
+
+	if len(rates) == 0 {
+		return points[len(points)-1].level >= busyTotal
+	}
+	return median(rates) >= busyDay
+}
+
+// openDay is the part of a day that the steps so far have covered.
+type openDay struct {
+	downloads  int64
+	isWhole    bool // they cover it from its midnight on
+	isEstimate bool
+}
+
+// divide sets the days that the steps between some points cover wholly. The calendar may have the part of the first point's day.
+func (c *calendar) divide(points []point) {
+	open := openDay{isWhole: points[0].at%secondsPerDay == 0}
+	if date := dateAt(points[0].at); c.get(date) >= 0 {
+		open = openDay{c.get(date), true, c.estimated[date-c.first]}
+		c.set(date, Unknown, false)
+	}
+
+	for i := 1; i < len(points); i++ {
+		a, b := points[i-1], points[i]
+		if b.restarts {
+			open = openDay{isWhole: b.at%secondsPerDay == 0}
+			continue
+		}
+
+		isEstimate, level := b.isUnsure || b.at-a.at > longestStep, a.level
+		for date := dateAt(a.at); date < dateAt(b.at); date++ {
+			elapsed := float64(int64(date+1)*secondsPerDay-a.at) / float64(b.at-a.at)
+			atMidnight := a.level + int64(math.Round(elapsed*float64(b.level-a.level)))
+			if open.isWhole {
+				c.set(date, open.downloads+atMidnight-level, open.isEstimate || isEstimate)
+			}
+			open, level = openDay{isWhole: true}, atMidnight
+		}
+
+		if b.at%secondsPerDay != 0 {
+			open.downloads, open.isEstimate = open.downloads+b.level-level, open.isEstimate || isEstimate
+		}
+	}
+}
