@@ -282,7 +282,7 @@ race: test-modules ## The tests of all packages outside scripts, also the long o
 	VERSITYGW=$(wildcard $(TOOLS)/versitygw) go test -race $(LONG_TESTS) -timeout 90m $(SIDE_BY_SIDE) $(VERBOSE) $(filter-out $(call packages,./scripts/...),$(call packages,$(HEAVY) ./...))
 
 # The race detector makes these skip some tests.
-UNRACED := ./routing
+UNRACED := ./routing ./routing/event/variables
 
 # These have their own targets.
 E2E_APART := $(addprefix ./scripts/e2e/,load clients life cluster)

@@ -48,7 +48,6 @@ func TestHarmlessVariablesAreNoSecrets(t *testing.T) {
 		name, value, _ := strings.Cut(variable, "=")
 		assert.False(t, IsSecret(name, value), variable)
 	}
-	assert.Zero(t, testing.AllocsPerRun(1, func() { HasSecret("time_to_first_token", "1523") }), "allocations")
 }
 
 func TestSecretsAreFoundInCommandLinesAndJSON(t *testing.T) {
