@@ -1,6 +1,9 @@
 package readings
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 const (
 	// longestStep is the longest time between two readings whose days are called exact, in seconds.
@@ -56,17 +59,25 @@ func acceptedPoints(opening History, list []Reading) (points []point, total int6
 		points = append(points, point{at: opening.Read.Unix(), level: opening.Total})
 	}
 
+	hasSkipped := false
 	for _, r := range list {
-		lastValid := r.At - 1 // a clock may have been set back
-		if r.Since != 0 {
-			lastValid = min(r.Since, lastValid)
-		}
-		for len(points) > 1 && points[len(points)-1].at > lastValid {
-			points = points[:len(points)-1]
+		total += r.Undated
+
+		// A leader's clock may have been wrong. That of the last reading decides.
+		if r.At > list[len(list)-1].At || len(points) > 0 && r.At <= points[len(points)-1].at {
+			hasSkipped = true
+			continue
 		}
 
-		total += r.Undated
-		points = append(points, point{at: r.At, level: r.Total - total, restarts: len(points) > 0 && points[len(points)-1].at >= r.At})
+		for r.Since != 0 && len(points) > 1 && points[len(points)-1].at > r.Since {
+			points = points[:len(points)-1]
+		}
+		points, hasSkipped = append(points, point{at: r.At, level: r.Total - total, isUnsure: hasSkipped || r.Undated > 0}), false
+	}
+
+	// A service that at first has no count for a busy project says zero.
+	if first := slices.IndexFunc(points, func(p point) bool { return p.level != 0 }); first > 0 && points[first].level >= busyTotal {
+		points = points[first:]
 	}
 
 	points = withoutFalls(points)
@@ -86,7 +97,7 @@ func withoutFalls(points []point) []point {
 	kept := make([]point, 0, len(points))
 	for i := 0; i < len(points); i++ {
 		p := points[i]
-		if len(kept) == 0 || p.restarts || p.level >= kept[len(kept)-1].level {
+		if len(kept) == 0 || p.level >= kept[len(kept)-1].level {
 			kept = append(kept, p)
 			continue
 		}
@@ -137,8 +148,8 @@ func dipLength(points []point, peak int64) int {
 	return 0
 }
 
-// withoutStalls leaves out the points at which a busy counter hasn't moved. It may have stopped during the step before them, so that
-// step becomes an estimate.
+// withoutStalls leaves out the points at which a busy counter hasn't moved. It may have stopped during the step before them, and may
+// need some steps to catch up. These steps become estimates.
 func withoutStalls(points []point) []point {
 	kept := make([]point, 0, len(points))
 	for i := 0; i < len(points); {
@@ -151,6 +162,9 @@ func withoutStalls(points []point) []point {
 
 		if end > i+1 && points[end-1].at-points[i].at <= longestStall && isBusy(kept) {
 			kept[len(kept)-1].isUnsure = true
+			for j := end; j < min(end+dipReadings, len(points)); j++ {
+				points[j].isUnsure = true
+			}
 		} else {
 			kept = append(kept, points[i+1:end]...)
 		}

@@ -73,6 +73,9 @@ func AppendDecoded(list []Reading, data []byte) ([]Reading, error) {
 		r := Reading{At: f[0], Total: f[1], Undated: f[2], Since: f[3], From: Date(f[4]), To: Date(f[5])}
 		first := len(counts)
 		for i := int64(0); i < f[6] && !isDamaged; i++ {
+			if counts == nil {
+				counts = make([]Count, 0, len(data)/4)
+			}
 			counts = append(counts, Count{r.To - Date(next()), next()})
 		}
 		if isDamaged {

@@ -30,7 +30,7 @@ type Reading struct {
 	// first time.
 	Total, Undated int64
 
-	// Since is set if the readings after this time, in Unix seconds, lacked something that this one has again.
+	// Since is set if files that were missing are listed again. It is the time of the last reading that had them, in Unix seconds.
 	Since int64
 
 	// The answer covers the days from From up to, but not including, To.

@@ -34,18 +34,8 @@ func OfSums(end Date, month, quarter, year int64) Reading {
 // Subtracting consecutive sums would give single days, but one odd answer would then return every 30 days. The first reading fills the
 // earlier days, and so does the first one after a long gap.
 func RollingSums(opening History, list []Reading) History {
-	all := make([]sums, 0, len(list))
-	for _, r := range list {
-		for len(all) > 0 && all[len(all)-1].end >= r.To {
-			all = all[:len(all)-1] // the service has published no new day
-		}
-		if len(r.Counts) == 3 {
-			all = append(all, sums{r.To, r.Counts[0].Downloads, r.Counts[1].Downloads, r.Counts[2].Downloads})
-		}
-	}
-
 	c := calendarOf(opening, len(list)+yearDays)
-	for len(all) > 0 {
+	for all := plausibleSums(list); len(all) > 0; {
 		n := 1
 		for n < len(all) && all[n].end-all[n-1].end <= monthDays {
 			n++
@@ -54,6 +44,33 @@ func RollingSums(opening History, list []Reading) History {
 		all = all[n:]
 	}
 	return c.history(opening, list)
+}
+
+// plausibleSums returns the sums of the readings that can be true, one for each date, in order.
+func plausibleSums(list []Reading) []sums {
+	all := make([]sums, 0, len(list))
+	for _, r := range list {
+		isOutdated := len(all) > 0 && r.To < all[len(all)-1].end
+		isInFuture := r.At > list[len(list)-1].At // a leader's clock was wrong
+		if isOutdated || isInFuture || len(r.Counts) != 3 {
+			continue
+		}
+
+		// The downloads of a year don't vanish or appear in a day.
+		s := sums{r.To, r.Counts[0].Downloads, r.Counts[1].Downloads, r.Counts[2].Downloads}
+		if len(all) > 0 && s.year == 0 && all[len(all)-1].month > 0 {
+			continue
+		}
+		for len(all) > 0 && all[len(all)-1].year == 0 && s.year > s.month {
+			all = all[:len(all)-1]
+		}
+
+		if len(all) > 0 && r.To == all[len(all)-1].end { // the service has published no new day
+			all = all[:len(all)-1]
+		}
+		all = append(all, s)
+	}
+	return all
 }
 
 // addRun adds the days of readings whose last 30 days leave no gap.

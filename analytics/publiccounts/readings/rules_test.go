@@ -52,7 +52,9 @@ func TestCounter(t *testing.T) {
 		"a gap":                    {[]int64{500, 600, gap, 800, 900}, "100 ~100 ~100 100", 900},
 		"a quiet project":          {[]int64{50, 53, 53, 53, 54}, "3 0 0 1", 54},
 		"a stall":                  {[]int64{500, 600, 700, 700, 700}, "100 ~100", 700},
-		"a stall that has ended":   {[]int64{500, 600, 700, 700, 700, 1000, 1100}, "100 ~100 ~100 ~100 ~100 100", 1100},
+		"a stall that has ended":   {[]int64{500, 600, 700, 700, 700, 850, 1100, 1200, 1300}, "100 ~100 ~50 ~50 ~50 ~250 ~100 100", 1300},
+		"zero at first":            {[]int64{0, 0, 90_000, 90_100}, "? ? 100", 90_100},
+		"a new project":            {[]int64{0, 0, 300}, "0 300", 300},
 		"a stall from the start":   {[]int64{90_000, 90_000, 90_000}, "", 90_000},
 		"an open fall":             {[]int64{500, 600, 700, 0}, "100 100", 700},
 		"a dip":                    {[]int64{500, 600, 0, 800, 900}, "100 ~100 ~100 100", 900},
@@ -86,14 +88,16 @@ func TestWhatReturnsOrIsFoundFalsifiesNoDay(t *testing.T) {
 	list[3].Since, list[4].Undated = list[1].At, 5000
 
 	h := Counter(History{}, list)
-	assert.Equal(t, "100 ~100 ~100 100", show(h))
+	assert.Equal(t, "100 ~100 ~100 ~100", show(h))
 	assert.EqualValues(t, 5500, h.Total)
 }
 
-func TestAReadingFromTheFutureIsDropped(t *testing.T) {
-	list := totals(100, 200, 300, 400)
-	list[2].At += 1000 * secondsPerDay
-	assert.Equal(t, "100 ~100 ~100", show(Counter(History{}, list)))
+func TestAReadingWithAWrongClockIsLeftOut(t *testing.T) {
+	for _, days := range []int64{1000, -2} {
+		list := totals(100, 200, 300, 400, 500)
+		list[3].At += days * secondsPerDay
+		assert.Equal(t, "100 100 ~100 ~100", show(Counter(History{}, list)), "wrong by %d days", days)
+	}
 }
 
 func TestACounterContinuesTheLastDayOfItsOpening(t *testing.T) {
@@ -118,11 +122,13 @@ func answer(list []Reading, from Date, days ...int64) []Reading {
 
 func TestADayWithoutACountIsQuietOnlyIfThatIsPlausible(t *testing.T) {
 	for want, days := range map[string][]int64{
-		"3 0 1 0":                   {3, 0, 1, 0, 0, 0},
-		"3 0 0 1":                   {3, 0, 0, 1},
-		"60 0 70 0":                 {60, 0, 70, 0, 0, 0},
-		"80 80 80 80 80 80 80 ? 80": {80, 80, 80, 80, 80, 80, 80, 0, 80, 0, 0, 0},
-		"0 0 5000 ? 5000":           {0, 0, 5000, 0, 5000, 0, 0, 0},
+		"3 0 1 0":                        {3, 0, 1, 0, 0, 0},
+		"3 0 0 1":                        {3, 0, 0, 1},
+		"60 0 70 0":                      {60, 0, 70, 0, 0, 0},
+		"80 80 80 80 80 80 80 ? 80":      {80, 80, 80, 80, 80, 80, 80, 0, 80, 0, 0, 0},
+		"0 800 800 ? ? 800":              {0, 800, 800, 0, 0, 800, 0, 0, 0},
+		"400 300 0 0 2":                  {400, 300, 0, 0, 2},
+		"400" + strings.Repeat(" 0", 30): append([]int64{400}, make([]int64, 32)...),
 	} {
 		assert.Equal(t, want, show(Series(History{}, answer(nil, march, days...))))
 	}
@@ -141,7 +147,16 @@ func TestAMonthOfRollingSumsStaysWhenInstallsRise(t *testing.T) {
 		more := 990 * day
 		list = append(list, OfSums(march+10+Date(day), 300+more, 900+more, 3650+more))
 	}
+	list = append(list, OfSums(march-100, 1, 1, 1)) // from a stale cache
 	assert.Equal(t, strings.Repeat("~10 ", 10)+"~1000 ~1000 ~1000 ~1000 ~1000 ~1000", show(RollingSums(History{}, list)))
+}
+
+func TestRollingSumsOfZeroAreLeftOut(t *testing.T) {
+	var list []Reading
+	for day, daily := range []int64{0, 0, 10, 10, 0, 0, 10} {
+		list = append(list, OfSums(march+Date(day), 30*daily, 90*daily, 365*daily))
+	}
+	assert.Equal(t, slices.Repeat([]int64{10}, 369), RollingSums(History{}, list).Days)
 }
 
 func TestRollingSumsFillALongGapFromTheLongerPeriods(t *testing.T) {

@@ -9,15 +9,15 @@ const (
 	// publishingDays is how many of the last days may still be unpublished.
 	publishingDays = 2
 
-	// veryBusyDay is the usual day from which no day is quiet, even after a quiet one.
-	veryBusyDay = 1000
+	// veryBusyDay is the usual day from which a project is busy even if it has just had a quiet day.
+	veryBusyDay = 100
 )
 
 // Series is the rule for a service that publishes the count of each day, but reports a day that it has missed like a day without
 // downloads. It uses From, To, and Counts with the results of [Changes].
 //
 // The newest count of a day wins, but zero never replaces one, and an answer that changes many days needs a second one. A day
-// without a count is zero only if the days before it make that plausible.
+// without a count is zero, unless it looks like an outage: the project was busy before it, and is again afterwards.
 func Series(opening History, list []Reading) History {
 	c := published(opening, list)
 	if len(list) == 0 {
@@ -31,32 +31,43 @@ func Series(opening History, list []Reading) History {
 		}
 	}
 
-	var recent []int64 // the counts since the last quiet day, for a week at most
-	for i, n := range c.counts {
-		if n == noRow {
-			n = Unknown
-			if c.first+Date(i) < end && mayBeQuiet(recent) {
-				n = 0
-			}
-			c.counts[i] = n
+	for from := c.first; from < c.end(); from++ {
+		to := from
+		for c.get(to) == noRow {
+			to++
 		}
 
-		if n == 0 {
-			recent = recent[:0]
-		} else if n > 0 {
-			recent = append(recent[max(len(recent)-week+1, 0):], n)
+		isQuiet := to > from && !c.isOutage(from, to)
+		for ; from < to; from++ {
+			n := int64(Unknown)
+			if isQuiet && from < end {
+				n = 0
+			}
+			c.set(from, n, false)
 		}
 	}
 	return c.history(opening, list)
 }
 
-// mayBeQuiet reports whether a day without downloads is plausible after the recent counts.
-func mayBeQuiet(recent []int64) bool {
-	if len(recent) == 0 {
-		return true
+// isOutage reports whether the service has probably missed the days in [from, to), which have no count.
+func (c *calendar) isOutage(from, to Date) bool {
+	next := c.get(to)
+	if hasEnded := next >= 0; hasEnded && next < busyDay || !hasEnded && int64(to-from)*secondsPerDay > longestStall {
+		return false
 	}
-	usual := median(slices.Clone(recent))
-	return usual < busyDay || usual < veryBusyDay && len(recent) < week
+
+	var before []int64 // the last week of known days
+	for date := from - 1; date >= c.first && len(before) < week; date-- {
+		if n := c.get(date); n >= 0 {
+			before = append(before, n)
+		}
+	}
+	if len(before) == 0 {
+		return false
+	}
+
+	usual := median(before)
+	return usual >= veryBusyDay || usual >= busyDay && len(before) == week && !slices.Contains(before, 0)
 }
 
 // SeriesWithTotal is the rule for a service that misses no days, and also publishes a total. It treats the days as [Series] does,

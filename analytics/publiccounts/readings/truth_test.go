@@ -92,7 +92,7 @@ func (w wrongAnswer) mayHarm(date Date, reach Date) bool {
 	return w.date != 0 && month(date) >= month(w.date-reach) && month(date) <= month(w.date+reach)
 }
 
-// requireExactDays checks the days that are called exact, and that at least a third of the trial's days are.
+// requireExactDays checks the days that are called exact, and that at least a quarter of the trial's days are.
 func requireExactDays(t *rapid.T, days truth, h History, wrong wrongAnswer) {
 	exact := 0
 	for i, n := range h.Days {
@@ -103,7 +103,7 @@ func requireExactDays(t *rapid.T, days truth, h History, wrong wrongAnswer) {
 			}
 		}
 	}
-	require.Greater(t, exact, trialDays/3)
+	require.Greater(t, exact, trialDays/4)
 }
 
 func TestNoExactDayOfACounterIsWrong(t *testing.T) {
