@@ -217,7 +217,18 @@ func npm(program string, words []string) (*Found, error) {
 	if len(plain) == 0 {
 		return nil, unread("The command names no package.")
 	}
-	return named(catalog.NPM, npmName(plain[0])), nil
+
+	if hasOwnRegistry := slices.ContainsFunc(words, func(word string) bool { return strings.Contains(word, "registry=") || word == "--registry" }); hasOwnRegistry {
+		return named(catalog.NPM, npmName(plain[0])), nil // its name may be private
+	}
+	return fromNPM(plain[0]), nil
+}
+
+// fromNPM returns a package of the public registry. Its website is its page there, which gives it the registry's public counts.
+func fromNPM(spec string) *Found {
+	found := named(catalog.NPM, npmName(spec))
+	found.Package.Website = "https://www.npmjs.com/package/" + found.Package.Name
+	return found
 }
 
 // npmName returns a package's name without the version: @acme/sdk for "@acme/sdk@1.2".

@@ -147,7 +147,7 @@ func fromURL(u *url.URL) (*Found, error) {
 	case host == "pypi.org" && (at(0) == "project" || at(0) == "simple") && at(1) != "":
 		return fromProject(at(1), ""), nil
 	case (host == "npmjs.com" || host == "registry.npmjs.org") && at(0) != "":
-		return named(catalog.NPM, npmName(strings.TrimPrefix(strings.Join(parts, "/"), "package/"))), nil
+		return fromNPM(strings.TrimPrefix(strings.Join(parts, "/"), "package/")), nil
 	case host == "hackage.haskell.org" && at(0) == "package" && at(1) != "":
 		return named(catalog.Hackage, haskellName(at(1))), nil
 	case host == "github.com" && len(parts) < 2:

@@ -220,3 +220,14 @@ func TestOtherFormsOfAFile(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "https://github.com/acme/rocket", found.Package.Website, "website")
 }
+
+func TestOnlyAPackageOfThePublicRegistryGetsItsPageAtNPM(t *testing.T) {
+	for text, want := range map[string]string{
+		"npm install @acme/sdk@1.2":                           "https://www.npmjs.com/package/@acme/sdk",
+		"npm install --registry=https://npm.acme.test secret": "",
+	} {
+		found, err := Read(text)
+		require.NoError(t, err, text)
+		assert.Equal(t, want, found.Package.Website, text)
+	}
+}
