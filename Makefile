@@ -362,6 +362,7 @@ BENCH_PARTS := $(or $(subst $(comma), ,$(PART)),usual)
 bench: build $(foreach part,$(BENCH_PARTS),$(or $(BENCH_NEEDS_$(part)),$(BENCH_NEEDS))) ## Compare with a bare Go server, Caddy, nginx and others, and with BASELINE=BINARY. PART=https,everyday runs some parts; size, backup, small, logs, companies and features run only on request. ROUNDS, TURN, EVENTS, PAIRS, JOB and SCALES set the effort
 	go run ./scripts/bench -tallygate bin/tallygate -caddy $(TOOLS)/caddy -goatcounter $(TOOLS)/goatcounter -only "$(PART)" -job "$(JOB)" -baseline "$(BASELINE)" \
 		-rounds $(or $(ROUNDS),0) -duration $(or $(TURN),0) -events $(or $(EVENTS),0) -pairs $(or $(PAIRS),0) -scales "$(SCALES)"
+	$(if $(and $(filter features,$(BENCH_PARTS)),$(filter counts%,$(subst $(comma), ,$(or $(JOB),counts)))),go test $(LONG_TESTS) ./node -run '^$$' -bench PublicCounts -benchtime 1x)
 
 .PHONY: guard
 guard: $(TOOLS)/benchstat ## What the hot paths allocate and events take on disk, compared with BASE (main); fails where it grew by more than 5%

@@ -92,7 +92,7 @@ type Options struct {
 	// stall. It may be nil.
 	Fault func(step string)
 
-	PublicCounts sql.PublicCounts // fills the view public_counts; nil: it is empty
+	PublicCounts sql.PublicCounts // fills the views of public counts; nil: they are empty
 }
 
 // Analytics records a node's events and answers queries.

@@ -107,6 +107,9 @@ func (c *Cluster) unableToRead(view *catalog.View, format int) (names []string) 
 	return names
 }
 
+// OldMembers returns the names of the members that keep the catalog from getting [catalog.Format].
+func (c *Cluster) OldMembers() []string { return c.unableToRead(c.View(), catalog.Format) }
+
 // AllUpgraded reports whether all members are known to read [catalog.Format]. It is updated after each change of the members.
 func (c *Cluster) AllUpgraded() bool { return c.allUpgraded.Load() }
 

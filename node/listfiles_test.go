@@ -259,7 +259,7 @@ func (c *fileComparer) compare(t *testing.T, address string) {
 func listed(section string, rows []shownRow) []shownRow {
 	switch section {
 	case "elsewhere": // the chart's file has the gateway's own count
-		return slices.DeleteFunc(rows, func(row shownRow) bool { return row.label == "This gateway" })
+		return slices.DeleteFunc(rows, func(row shownRow) bool { return row.label == "Through the gateway" })
 	case "series": // files write days differently, and have the earlier period under its own dates
 		for i, row := range rows {
 			rows[i] = shownRow{figures: row.figures[:min(len(row.figures), 1)]}

@@ -33,9 +33,11 @@ const lossShown = time.Hour
 // newProblems returns the finder of problems. The finder uses the parameter "nodes" to query the cluster's members.
 func (n *gatewayLayer) newProblems(nodes *operations.Operations) *problems.Finder {
 	finder := problems.New(problems.Options{
-		View:     n.cluster.View,
-		Reports:  n.reportsWithRefusals(),
-		Releases: n.releases.lists,
+		View:       n.cluster.View,
+		Reports:    n.reportsWithRefusals(),
+		Releases:   n.releases.lists,
+		Counters:   n.readCounters(),
+		OldMembers: n.cluster.OldMembers,
 		Table: func(ctx context.Context) *table.Table {
 			_ = n.publisher.Wait(ctx, n.cluster.View().Version()) // after a timeout, the last table will do
 			return n.publisher.Table()

@@ -16,6 +16,7 @@ import (
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/testwait"
+	"github.com/tallygate/tallygate/routing/origin/webapi"
 	"github.com/tallygate/tallygate/routing/releases"
 )
 
@@ -68,6 +69,7 @@ func (s *countServices) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			w.WriteHeader(http.StatusForbidden)
 		})
 	} else {
+		answer("/repos/acme/rocket", object{"id": 7})
 		answer("/repos/acme/rocket/releases", []object{{"tag_name": "v1.0.0", "published_at": "2020-01-01T00:00:00Z", "assets": files}})
 	}
 
@@ -101,6 +103,15 @@ func (s *countServices) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	mux.ServeHTTP(w, r)
 }
 
+// storeOfAnyTerm returns the node's store of fetched data, for a reader that doesn't know the leader's term.
+func (n *testNode) storeOfAnyTerm() *webapi.Store {
+	store := *n.releases.store
+	store.ProposeAs = func(ctx context.Context, _ uint64, cmd *catalog.Command) (catalog.Result, error) {
+		return n.cluster.Propose(ctx, cmd)
+	}
+	return &store
+}
+
 // readDaily lets a reader with its own clock read the services at each midnight from first to last, and store the counts in the
 // node's catalog.
 func (s *countServices) readDaily(t *testing.T, n *testNode, first, last time.Time) {
@@ -112,10 +123,7 @@ func (s *countServices) readDaily(t *testing.T, n *testNode, first, last time.Ti
 	for _, channel := range []string{"github", "dockerhub", "pypi", "npm", "homebrew", "crates"} {
 		apis[channel] = server.URL
 	}
-	store := *n.releases.store
-	store.ProposeAs = func(ctx context.Context, _ uint64, cmd *catalog.Command) (catalog.Result, error) {
-		return n.cluster.Propose(ctx, cmd)
-	}
+	store := n.storeOfAnyTerm()
 
 	for now := first; !now.After(last); now = now.AddDate(0, 0, 1) {
 		s.mu.Lock()
@@ -124,9 +132,9 @@ func (s *countServices) readDaily(t *testing.T, n *testNode, first, last time.Ti
 
 		clock, log := func() time.Time { return now }, new(safeBuffer)
 		reader := publiccounts.New(publiccounts.Options{
-			Store: &store, Transport: server.Client().Transport, APIs: apis, Now: clock, Pace: time.Nanosecond,
+			Store: store, Transport: server.Client().Transport, APIs: apis, Now: clock, Pace: time.Nanosecond,
 			Logger:   slog.New(slog.NewTextHandler(log, nil)),
-			Releases: releases.NewReader(releases.Options{Store: &store, Now: clock}).All,
+			Releases: releases.NewReader(releases.Options{Store: store, Now: clock}).All,
 		})
 
 		ctx, stop := context.WithCancel(t.Context())

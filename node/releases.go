@@ -68,6 +68,7 @@ func (n *clusterLayer) newReleases(c *cluster.Cluster, origins *origin.Pool) rel
 			Transport: api,
 			Releases:  reader.All,
 			Off:       !n.settings.PublicCounts,
+			CanStore:  func() bool { return len(c.OldMembers()) == 0 },
 			Logger:    n.component("public counts"),
 		}),
 	}
@@ -167,6 +168,14 @@ func (n *clusterLayer) signRepositories(kind catalog.Repository) dutyFunc {
 		}
 		return builder.Run(ctx)
 	}
+}
+
+// readCounters returns the counters that the leader should read, or nil if it reads none.
+func (n *clusterLayer) readCounters() publiccounts.Counters {
+	if !n.settings.PublicCounts {
+		return nil
+	}
+	return n.releases.publicCounts.Of
 }
 
 // readPublicCounts is a duty of the leader.

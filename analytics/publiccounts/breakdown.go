@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tallygate/tallygate/analytics/publiccounts/records"
 	"github.com/tallygate/tallygate/routing/event"
 	"github.com/tallygate/tallygate/routing/event/variables"
 )
@@ -21,6 +22,9 @@ type PlatformTotal struct {
 	Platform, Arch string // empty: unknown
 	Downloads      int64
 }
+
+// Key returns the platform with its architecture, such as "linux/amd64" or "windows".
+func (p PlatformTotal) Key() string { return strings.TrimSuffix(p.Platform+"/"+p.Arch, "/") }
 
 // ByVersion returns the total by version, the highest first and the unknown rest last. It returns nil if no versions are counted.
 func (h *History) ByVersion() (list []VersionTotal) {
@@ -67,25 +71,36 @@ func (h *History) divide(counts map[string]int64) (list []share) {
 // what the release's tag looks like.
 func releasePath(name string) string { return "/releases/download/1.0/" + url.PathEscape(name) }
 
-// platformOf returns a release file's key in [History.Platforms]. It reads the name as the gateway does for a download.
+// platformOf returns a release file's key in [records.Totals.Platforms]. It reads the name as the gateway does for a download.
 func platformOf(name string) string {
 	var e event.Event
 	var set variables.Set
 	variables.ReadTarget(&e, releasePath(name))
 	set.ReadFileName(&e, releasePath(name))
-	return strings.TrimSuffix(e.Platform+"/"+e.Arch, "/")
+	return PlatformTotal{Platform: e.Platform, Arch: e.Arch}.Key()
 }
 
-// maxPlatforms limits the number of platforms with a count.
-const maxPlatforms = 200
+// Limits of the versions and platforms with a count.
+const (
+	maxVersions  = 2000
+	maxPlatforms = 200
+)
 
-// countPlatform adds downloads of a release file to its platform.
-func (h *History) countPlatform(name string, n int64) {
-	if h.Platforms == nil {
-		h.Platforms = map[string]int64{}
+// addToTotals adds downloads of a release file to its version and its platform.
+func addToTotals(t *records.Totals, f listedFile, n int64) {
+	t.Versions = withCount(t.Versions, f.release.Tag, t.Versions[f.release.Tag]+n, maxVersions)
+
+	platform := platformOf(f.Name)
+	t.Platforms = withCount(t.Platforms, platform, t.Platforms[platform]+n, maxPlatforms)
+}
+
+// withCount sets a count, unless its key is new and the map is full. counts may be nil.
+func withCount(counts map[string]int64, key string, n int64, limit int) map[string]int64 {
+	if counts == nil {
+		counts = map[string]int64{}
 	}
-	key := platformOf(name)
-	if _, known := h.Platforms[key]; known || len(h.Platforms) < maxPlatforms {
-		h.Platforms[key] += n
+	if _, isKnown := counts[key]; isKnown || len(counts) < limit {
+		counts[key] = n
 	}
+	return counts
 }

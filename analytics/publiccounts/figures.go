@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/analytics/report/trend"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/timex"
@@ -16,12 +17,58 @@ import (
 // Counters returns the counters of a package, like [Reader.Of]. A nil Counters has none.
 type Counters func(*catalog.Package) []Counter
 
-// Shown returns a package's counters without the hidden ones.
+// Shown returns a package's counters without the hidden ones, and without the further names of a repository.
 func (of Counters) Shown(p *catalog.Package) []Counter {
 	if of == nil {
 		return nil
 	}
-	return slices.DeleteFunc(of(p), func(c Counter) bool { return c.Hidden })
+
+	var shown []Counter
+	for _, c := range of(p) {
+		isRepeated := c.key != "" && slices.ContainsFunc(shown, func(other Counter) bool { return other.key == c.key })
+		if !c.Hidden && !isRepeated {
+			shown = append(shown, c)
+		}
+	}
+	return shown
+}
+
+// Find returns the counter with an ID, unless the package lacks or hides it.
+func (of Counters) Find(p *catalog.Package, id string) (Counter, bool) {
+	if of != nil {
+		for _, c := range of(p) {
+			if c.ID() == id && !c.Hidden {
+				return c, true
+			}
+		}
+	}
+	return Counter{}, false
+}
+
+// IsShared reports whether a package's counter is that of a repository which another of the owner's packages shows too, under any
+// name. Its figure then isn't the package's own.
+func (of Counters) IsShared(ofOwner iter.Seq[*catalog.Package], p *catalog.Package, c Counter) bool {
+	if c.Channel != gitHub {
+		return false
+	}
+
+	key := c.historyKey()
+	for other := range ofOwner {
+		if other.ID != p.ID && slices.ContainsFunc(of.Shown(other), func(c Counter) bool { return c.historyKey() == key }) {
+			return true
+		}
+	}
+	return false
+}
+
+// Any reports whether one of a query's packages shows a counter. It ignores other filters than those on packages.
+func (of Counters) Any(view *catalog.View, q report.Query) bool {
+	for p := range selected(view, q.OfPackages()) {
+		if len(of.Shown(p)) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // Figure is what one source has counted in a period. Figures of different sources are never added up.
@@ -31,6 +78,7 @@ type Figure struct {
 
 	Downloads int64 // of the known days
 	KnownDays int
+	EndedDays int  // see [EndedDays]
 	Estimated bool // one of these days is an estimate
 
 	// Compared has the days that are known in both periods, and Change compares them. Estimates are left out, because a count that
@@ -49,8 +97,32 @@ type Comparison struct {
 // IsKnown reports whether a day of the period has a count.
 func (f Figure) IsKnown() bool { return f.KnownDays > 0 }
 
-// HasTotal reports whether Total, the downloads of all time, is known.
-func (f Figure) HasTotal() bool { return f.Totals && !f.Read.IsZero() }
+// IsPartial reports whether a day of the period is unknown although it has ended.
+func (f Figure) IsPartial() bool { return f.KnownDays < f.EndedDays }
+
+// ComparesPart reports whether the change covers fewer days than the period.
+func (f Figure) ComparesPart() bool { return f.Compared.Days > 0 && f.Compared.Days < f.EndedDays }
+
+// String returns the later half of a comparison, such as "9,600 in 25 days compared".
+func (c Comparison) String() string {
+	return display.Number(c.Downloads) + " in " + display.Plural(int64(c.Days), "day", "days") + " compared"
+}
+
+// DownloadsInWords returns the period's downloads with what is uncertain about them, such as "about 1,200 on 5 of 7 days".
+func (f Figure) DownloadsInWords() string {
+	if !f.IsKnown() {
+		return "unknown"
+	}
+
+	text := display.Number(f.Downloads)
+	if f.Estimated {
+		text = "about " + text
+	}
+	if f.IsPartial() {
+		text += " on " + display.Number(int64(f.KnownDays)) + " of " + display.Number(int64(f.EndedDays)) + " days"
+	}
+	return text
+}
 
 // Follows reports whether public counts can answer a query. They know packages, but no other dimension.
 func Follows(q report.Query) bool {
@@ -59,11 +131,11 @@ func Follows(q report.Query) bool {
 
 // Report returns a figure for each source of a query's packages, the highest first. It returns nothing unless [Follows] allows the
 // query. earlier is the period to compare with, or zero. All entrances use this function, so they agree.
-func (of Counters) Report(view *catalog.View, q report.Query, earlier report.Span) []Figure {
+func (of Counters) Report(view *catalog.View, q report.Query, earlier report.Span, now time.Time) []Figure {
 	if !Follows(q) {
 		return nil
 	}
-	return of.ReportOn(selected(view, q), q.Period(), earlier)
+	return of.ReportOn(selected(view, q), q.Period(), earlier, now)
 }
 
 // StartOfAllTime returns where [trend.AllTime] begins for a query: with the first month of which the gateway or a source knows
@@ -76,8 +148,8 @@ func (of Counters) StartOfAllTime(ctx context.Context, reports *report.Client, v
 
 	for p := range selected(view, q.OfPackages()) {
 		for _, c := range of.Shown(p) {
-			if len(c.Days) > 0 && (first.IsZero() || c.day(0).Noon().Before(first)) {
-				first = c.day(0).Noon()
+			if noon := c.First.Add(day / 2); len(c.Days) > 0 && (first.IsZero() || noon.Before(first)) {
+				first = noon
 			}
 		}
 	}
@@ -105,14 +177,15 @@ func selected(view *catalog.View, q report.Query) iter.Seq[*catalog.Package] {
 }
 
 // ReportOn is [Counters.Report] for some packages.
-func (of Counters) ReportOn(packages iter.Seq[*catalog.Package], period, earlier report.Span) (figures []Figure) {
-	position := map[Source]int{}
+func (of Counters) ReportOn(packages iter.Seq[*catalog.Package], period, earlier report.Span, now time.Time) (figures []Figure) {
+	position := map[string]int{}
 	for p := range packages {
 		for _, c := range of.Shown(p) {
-			i, isListed := position[c.Source]
+			key := c.historyKey()
+			i, isListed := position[key]
 			if !isListed {
-				i, position[c.Source] = len(figures), len(figures)
-				figures = append(figures, c.figure(period, earlier))
+				i, position[key] = len(figures), len(figures)
+				figures = append(figures, c.Figure(period, earlier, now))
 			}
 			figures[i].Packages = append(figures[i].Packages, p)
 		}
@@ -124,24 +197,26 @@ func (of Counters) ReportOn(packages iter.Seq[*catalog.Package], period, earlier
 	return figures
 }
 
-func (c Counter) figure(period, earlier report.Span) Figure {
-	f := Figure{Counter: c}
-	shift := c.indexOf(period.From) - c.indexOf(earlier.From)
+// Figure returns the counter's figure for a period, without packages. earlier is the period to compare with, or zero.
+func (c Counter) Figure(period, earlier report.Span, now time.Time) Figure {
+	f := Figure{Counter: c, EndedDays: EndedDays(period, now)}
+	first, end, earlierEnd := c.indexOf(period.From), c.indexOf(period.To), c.indexOf(earlier.To)
+	shift := first - c.indexOf(earlier.From)
 	var paired Comparison
 
-	for d := range c.DaysIn(period) {
-		f.Downloads += d.Downloads
-		f.KnownDays++
-		f.Estimated = f.Estimated || d.Estimated
-
-		i := int(d.Date.Sub(c.First)/day) - shift
-		if earlier.To.IsZero() || !c.isKnown(i) {
+	for i := max(first, 0); i < min(end, len(c.Days)); i++ {
+		if !c.isKnown(i) {
 			continue
 		}
-		if other := c.day(i); !d.Estimated && !other.Estimated && other.Noon().Before(earlier.To) {
+		f.Downloads += c.Days[i]
+		f.KnownDays++
+		f.Estimated = f.Estimated || c.IsEstimated(i)
+
+		other := i - shift
+		if !earlier.To.IsZero() && other < earlierEnd && c.isKnown(other) && !c.IsEstimated(i) && !c.IsEstimated(other) {
 			paired.Days++
-			paired.Downloads += d.Downloads
-			paired.Previous += other.Downloads
+			paired.Downloads += c.Days[i]
+			paired.Previous += c.Days[other]
 		}
 	}
 

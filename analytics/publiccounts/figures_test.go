@@ -2,9 +2,7 @@ package publiccounts
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -24,39 +22,20 @@ func daysOfMarch(first, end int) report.Span {
 
 func TestOnlyKnownDaysAreCountedAndCompared(t *testing.T) {
 	for name, tt := range map[string]struct {
-		channel   *Channel
 		days      []int64
 		downloads int64
 		change    trend.Change
 	}{
-		"all days":                     {npm, []int64{100, 100, 100, 100, 200, 200, 200, 200}, 800, trend.Between(800, 400)},
-		"the last day is unpublished":  {npm, []int64{100, 100, 100, 100, 100, 100, 100}, 300, trend.Between(300, 300)},
-		"a gap in the earlier period":  {npm, []int64{100, -1, 100, 100, 100, 900, 100, 100}, 1200, trend.Between(300, 300)},
-		"most earlier days are gaps":   {npm, []int64{100, -1, -1, -1, 100, 100, 100, 100}, 400, trend.Change{}},
-		"readings cover parts of days": {gitHub, []int64{10, 100, 100, 100, 100, 100, 100, 10}, 300, trend.Between(200, 200)},
+		"all days":                    {[]int64{100, 100, 100, 100, 200, 200, 200, 200}, 800, trend.Between(800, 400)},
+		"the last day is unpublished": {[]int64{100, 100, 100, 100, 100, 100, 100}, 300, trend.Between(300, 300)},
+		"a gap in the earlier period": {[]int64{100, -1, 100, 100, 100, 900, 100, 100}, 1200, trend.Between(300, 300)},
+		"most earlier days are gaps":  {[]int64{100, -1, -1, -1, 100, 100, 100, 100}, 400, trend.Change{}},
 	} {
-		c := Counter{Channel: tt.channel, History: &History{First: march, Days: tt.days, Read: march.AddDate(0, 0, 7).Add(time.Hour)}}
-		f := c.figure(daysOfMarch(4, 8), daysOfMarch(0, 4))
+		c := Counter{History: &History{First: march, Days: tt.days}}
+		f := c.Figure(daysOfMarch(4, 8), daysOfMarch(0, 4), march.AddDate(0, 1, 0))
 		assert.Equal(t, tt.downloads, f.Downloads, name)
 		assert.Equal(t, tt.change, f.Change, name)
 	}
-}
-
-func TestDaysOfAGapAreEstimates(t *testing.T) {
-	h := &History{Read: march.Add(time.Hour)}
-	for _, days := range []int{1, 1, 3, 1, 1} {
-		now := h.Read.AddDate(0, 0, days)
-		h.count(30, now)
-		h.Read = now
-	}
-
-	var estimated []int
-	for d := range (Counter{Source: rocket, History: h}).DaysIn(report.Span{}) {
-		if d.Estimated {
-			estimated = append(estimated, d.Date.Day())
-		}
-	}
-	assert.Equal(t, []int{3, 4, 5, 6}, estimated)
 }
 
 func TestASourceOfSeveralPackagesIsListedOnce(t *testing.T) {
@@ -66,7 +45,7 @@ func TestASourceOfSeveralPackagesIsListedOnce(t *testing.T) {
 			{Source: Source{npm, p.Name}, History: new(History), Hidden: true},
 		}
 	})
-	figures := of.ReportOn(slices.Values([]*catalog.Package{{Name: "a"}, {Name: "b"}}), daysOfMarch(0, 1), report.Span{})
+	figures := of.ReportOn(slices.Values([]*catalog.Package{{Name: "a"}, {Name: "b"}}), daysOfMarch(0, 1), report.Span{}, march.Add(day))
 
 	require.Len(t, figures, 1)
 	assert.EqualValues(t, 5, figures[0].Downloads)
@@ -74,9 +53,8 @@ func TestASourceOfSeveralPackagesIsListedOnce(t *testing.T) {
 }
 
 func TestEstimatesAreNotCompared(t *testing.T) {
-	h := new(History)
-	h.spread(800, march, march.AddDate(0, 0, 8), true)
-	f := Counter{Channel: homebrew, History: h}.figure(daysOfMarch(4, 8), daysOfMarch(0, 4))
+	h := &History{First: march, Days: slices.Repeat([]int64{100}, 8), Estimated: slices.Repeat([]bool{true}, 8)}
+	f := Counter{Channel: homebrew, History: h}.Figure(daysOfMarch(4, 8), daysOfMarch(0, 4), march.AddDate(0, 1, 0))
 
 	assert.EqualValues(t, 400, f.Downloads)
 	assert.Zero(t, f.Change)
@@ -111,16 +89,4 @@ func TestAllTimeBeginsWithTheFirstKnownMonth(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, tt.want, start, name)
 	}
-}
-
-func TestAnOutageAtNPMIsUnknown(t *testing.T) {
-	tr := newTestReader(t, countedBy("npm:rocket"))
-	var rows []string
-	for i, n := range []int{0, 0, 5000, 5000, 0, 5000, 0, 0, 0, 0} {
-		rows = append(rows, fmt.Sprintf(`{"day":"2026-11-%d","downloads":%d}`, 21+i, n))
-	}
-	tr.answer("/downloads/", new(`{"downloads":[`+strings.Join(rows, ",")+`]}`))
-
-	tr.round()
-	tr.expect(Source{npm, "rocket"}, "0 2026-11-21 [0 0 5000 5000 -1 5000]")
 }

@@ -66,7 +66,7 @@ func Add(p *catalog.Package, text string) (Source, error) {
 	case hidden >= 0:
 		p.HiddenPublicCounts = slices.Delete(slices.Clone(p.HiddenPublicCounts), hidden, hidden+1)
 	case slices.Contains(all(p), s):
-		return Source{}, fmt.Errorf("%w: %s", ErrListed, id)
+		return s, fmt.Errorf("%w: %s", ErrListed, id)
 	}
 	if !slices.Contains(all(p), s) {
 		p.PublicCounts = append(slices.Clone(p.PublicCounts), id)
@@ -74,7 +74,7 @@ func Add(p *catalog.Package, text string) (Source, error) {
 	return s, nil
 }
 
-// ErrListed is returned when adding a source that the package already shows.
+// ErrListed is returned, together with the source, when adding one that the package already shows.
 var ErrListed = errors.New("the package already shows this source")
 
 // Remove removes a source from a package. A source that is derived from the package's configuration is hidden instead. Remove
@@ -122,6 +122,9 @@ func derived(p *catalog.Package) (list []Source) {
 		}
 	}
 	// The names of npm packages aren't used, because a private package's name must not reach the public registry.
+	if p.Website == "" {
+		return list
+	}
 	if id, err := imageref.Source(p.Website); err == nil {
 		s, _ := find(id)
 		add(s.Channel, s.Of)

@@ -76,6 +76,7 @@ func TestExamplesAnswerTheirQuestions(t *testing.T) {
 		"companies":               "Alder,6,RECENT Birch,2,RECENT",
 		"packages":                "kite,8,RECENT",
 		"public_counts":           "kite,npm:kite,12",
+		"public_totals":           "kite,npm:kite,,,",
 	}
 
 	examples := sql.Examples()

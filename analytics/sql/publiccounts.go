@@ -5,9 +5,10 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"fmt"
+	"slices"
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
-	"github.com/tallygate/tallygate/analytics/report"
+	"github.com/tallygate/tallygate/analytics/publiccounts/readings"
 	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -15,76 +16,161 @@ import (
 // PublicCounts returns the node's catalog, and the counters of its packages.
 type PublicCounts func() (*catalog.View, publiccounts.Counters, error)
 
-// publicCounts is the only view that the store doesn't have. Its rows come from the catalog.
+// publicViews are the views that the store doesn't have. Their rows come from the catalog.
+var publicViews = []publicView{{publicCounts, fillPublicCounts}, {publicTotals, fillPublicTotals}}
+
+type publicView struct {
+	View
+
+	// fill creates the view until the end of the transaction.
+	fill func(context.Context, *sql.Conn, []publicSource) error
+}
+
+// publicSource is a package with one of its sources.
+type publicSource struct {
+	pkg *catalog.Package
+	publiccounts.Counter
+}
+
+// sourceColumns are the columns that name a [publicSource].
+var sourceColumns = []Column{
+	{"owner", "VARCHAR", "The organization or user that owns the package."},
+	{"package_id", "VARCHAR", "The ID of the package."},
+	{"package", "VARCHAR", "The name of the package."},
+	{"source", "VARCHAR", "What is counted, such as github:acme/rocket."},
+	{"service", "VARCHAR", "The name of the channel, such as GitHub releases."},
+}
+
+const sourceTable = "owner VARCHAR, package_id VARCHAR, package VARCHAR, source VARCHAR, service VARCHAR"
+
+func (s publicSource) appendTo(row []driver.Value) []driver.Value {
+	return append(row, s.pkg.Owner, s.pkg.ID, s.pkg.Name, s.ID(), s.Name)
+}
+
 var publicCounts = View{
 	Name: "public_counts",
 	Doc: "One row for each package, source and day, as counted by a service such as GitHub or PyPI. A day whose whole count isn't known has no row. " +
 		"Services count different things, so never add up different sources, or a source and the gateway's downloads. " +
 		"Packages that have the same source repeat its rows.",
 	Example: "SELECT package, source, sum(downloads) AS downloads FROM public_counts WHERE day >= current_date - 28 GROUP BY package_id, package, source ORDER BY 3 DESC",
-	Columns: []Column{
-		{"day", "DATE", "The day, in UTC."},
-		{"owner", "VARCHAR", "The organization or user that owns the package."},
-		{"package_id", "VARCHAR", "The ID of the package."},
-		{"package", "VARCHAR", "The name of the package."},
-		{"source", "VARCHAR", "What is counted, such as github:acme/rocket."},
-		{"service", "VARCHAR", "The name of the channel, such as GitHub releases."},
+	Columns: slices.Concat([]Column{{"day", "DATE", "The day, in UTC."}}, sourceColumns, []Column{
 		{"downloads", "BIGINT", "The downloads that the service counted on this day."},
 		{"estimated", "BOOLEAN", "Whether the count is an estimate, because one reading was spread over several days."},
-	},
+	}),
 }
 
-// createPublicCounts makes [publicCounts] from a table with one row for each package and source. DuckDB expands its lists much
-// faster than Go can append a row for each day.
-const createPublicCounts = `
-CREATE TEMP TABLE public_histories (
-	owner VARCHAR, package_id VARCHAR, package VARCHAR, source VARCHAR, service VARCHAR,
-	days INTEGER[], downloads BIGINT[], estimated BOOLEAN[]);
-CREATE TEMP VIEW public_counts AS
-	SELECT DATE '1970-01-01' + unnest(days) AS day, owner, package_id, package, source, service,
-		unnest(downloads) AS downloads, unnest(estimated) AS estimated
-	FROM public_histories`
+var publicTotals = View{
+	Name: "public_totals",
+	Doc: "One row for each package and source, with what its service has counted of all time. " +
+		"Never add up different sources. Packages that have the same source repeat its row.",
+	Example: "SELECT package, source, total, platforms['linux/amd64'] AS on_linux, read_at FROM public_totals ORDER BY total DESC",
+	Columns: slices.Concat(sourceColumns, []Column{
+		{"total", "BIGINT", "The downloads of all time. NULL if the service publishes none, or was never read."},
+		{"versions", "MAP(VARCHAR, BIGINT)", "The downloads of all time of each version or tag. Empty if the service doesn't count them."},
+		{"platforms", "MAP(VARCHAR, BIGINT)", "The same for each platform, such as linux/amd64 or windows. The key '' has the downloads whose platform is unknown."},
+		{"read_at", "TIMESTAMP", "When the source was last read, in UTC. NULL if it never was."},
+		{"problem", "VARCHAR", "Why the source isn't read, or has nothing to count. NULL if all is well."},
+	}),
+}
 
-// fillPublicCounts creates [publicCounts] with the rows of a scope. The end of the transaction removes it.
-func (r *Runner) fillPublicCounts(ctx context.Context, conn *sql.Conn, scope Scope) error {
-	if _, err := conn.ExecContext(ctx, createPublicCounts); err != nil {
-		return fmt.Errorf("create %s: %w", publicCounts.Name, err)
+// withPublicViews creates the public views that a statement names, with the rows of a scope. The statement needs the returned context.
+func (r *Runner) withPublicViews(ctx context.Context, conn *sql.Conn, scope Scope, named map[string]bool) (context.Context, error) {
+	views := slices.DeleteFunc(slices.Clone(publicViews), func(v publicView) bool { return !named[v.Name] })
+	if len(views) == 0 {
+		return ctx, nil
 	}
+
+	sources, err := r.publicSources(scope)
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range views {
+		if err := v.fill(ctx, conn, sources); err != nil {
+			return nil, fmt.Errorf("create %s: %w", v.Name, err)
+		}
+	}
+	return store.WithLists(ctx, func(i int) []any { return packedDays(sources[i].Counter) }), nil
+}
+
+func (r *Runner) publicSources(scope Scope) (sources []publicSource, err error) {
 	if r.opts.PublicCounts == nil {
-		return nil
+		return nil, nil
 	}
-
 	view, counters, err := r.opts.PublicCounts()
 	if err != nil {
+		return nil, err
+	}
+
+	for p := range scope.packagesIn(view) {
+		for _, c := range counters.Shown(p) {
+			sources = append(sources, publicSource{p, c})
+		}
+	}
+	return sources, nil
+}
+
+// fillPublicCounts copies only the names of the sources. DuckDB applies a statement's conditions to them first, and then asks for
+// the days of those that are left. So a statement on one package stays fast, and no copy of all days has to be kept current.
+func fillPublicCounts(ctx context.Context, conn *sql.Conn, sources []publicSource) error {
+	const create = `CREATE TEMP TABLE public_sources (` + sourceTable + `, position INTEGER);
+		CREATE TEMP VIEW public_counts AS
+			SELECT DATE '1970-01-01' + (packed >> 1 & 65535)::INTEGER AS day, owner, package_id, package, source, service,
+				packed >> 17 AS downloads, packed & 1 = 1 AS estimated
+			FROM (SELECT *, unnest(` + store.ListFunction + `(position)) AS packed FROM public_sources)`
+	if _, err := conn.ExecContext(ctx, create); err != nil {
 		return err
 	}
 
-	var histories []history
-	for p := range scope.packagesIn(view) {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		for _, c := range counters.Shown(p) {
-			histories = append(histories, history{p, c})
-		}
-	}
-	return store.AppendTemporary(conn, "public_histories", len(histories), func(i int, buf []driver.Value) []driver.Value {
-		return histories[i].appendTo(buf)
+	return store.AppendTemporary(conn, "public_sources", len(sources), func(i int, row []driver.Value) []driver.Value {
+		return append(sources[i].appendTo(row), i)
 	})
 }
 
-// history is a row of public_histories.
-type history struct {
-	pkg *catalog.Package
-	publiccounts.Counter
+// packedDays returns a number for each known day: its downloads, 16 bits for its date, and a bit for an estimate. Passing a value to
+// DuckDB takes much longer than unpacking it there.
+func packedDays(c publiccounts.Counter) []any {
+	first := int64(readings.DateOf(c.First))
+	days := make([]any, 0, len(c.Days))
+	for i, n := range c.Days {
+		packed := n<<17 | (first+int64(i))<<1
+		if c.IsEstimated(i) {
+			packed++
+		}
+		if n != readings.Unknown {
+			days = append(days, packed)
+		}
+	}
+	return days
 }
 
-func (h history) appendTo(row []driver.Value) []driver.Value {
-	const secondsPerDay = 24 * 60 * 60
-
-	var days, downloads, estimated []any
-	for d := range h.DaysIn(report.Span{}) {
-		days, downloads, estimated = append(days, d.Date.Unix()/secondsPerDay), append(downloads, d.Downloads), append(estimated, d.Estimated)
+func fillPublicTotals(ctx context.Context, conn *sql.Conn, sources []publicSource) error {
+	const create = `CREATE TEMP TABLE public_sums (` + sourceTable + `, total BIGINT,
+			version_keys VARCHAR[], version_counts BIGINT[], platform_keys VARCHAR[], platform_counts BIGINT[], read_at TIMESTAMP, problem VARCHAR);
+		CREATE TEMP VIEW public_totals AS
+			SELECT owner, package_id, package, source, service, total, map(version_keys, version_counts) AS versions,
+				map(platform_keys, platform_counts) AS platforms, read_at, nullif(problem, '') AS problem
+			FROM public_sums`
+	if _, err := conn.ExecContext(ctx, create); err != nil {
+		return err
 	}
-	return append(row, h.pkg.Owner, h.pkg.ID, h.pkg.Name, h.ID(), h.Name, days, downloads, estimated)
+
+	return store.AppendTemporary(conn, "public_sums", len(sources), func(i int, row []driver.Value) []driver.Value {
+		s := sources[i]
+		var total, read driver.Value
+		if s.HasTotal() {
+			total = s.Total
+		}
+		if !s.Read.IsZero() {
+			read = s.Read
+		}
+
+		versions, versionCounts, platforms, platformCounts := []any{}, []any{}, []any{}, []any{}
+		for _, v := range s.ByVersion() {
+			versions, versionCounts = append(versions, v.Version), append(versionCounts, v.Downloads)
+		}
+		for _, p := range s.ByPlatform() {
+			platforms, platformCounts = append(platforms, p.Key()), append(platformCounts, p.Downloads)
+		}
+		return append(s.appendTo(row), total, versions, versionCounts, platforms, platformCounts, read, s.Problem)
+	})
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
-	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/sql"
+	"github.com/tallygate/tallygate/analytics/store"
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
 // countedFrom gives each package of a catalog a source with 5 downloads, an unknown day and an estimate of 7, and a hidden source.
 func countedFrom(first time.Time, view func() *catalog.View) sql.PublicCounts {
-	history := &publiccounts.History{First: first, Days: []int64{5, -1, 7}, Spread: []report.Span{{From: first.AddDate(0, 0, 2), To: first.AddDate(0, 0, 3)}}}
+	history := &publiccounts.History{First: first, Days: []int64{5, -1, 7}, Estimated: []bool{2: true}}
 	counters := func(p *catalog.Package) []publiccounts.Counter {
 		sources := publiccounts.Sources(&catalog.Package{PublicCounts: []string{"npm:" + p.Name, "pypi:hidden"}})
 		return []publiccounts.Counter{{Source: sources[0], History: history}, {Source: sources[1], History: history, Hidden: true}}
@@ -71,4 +71,25 @@ func TestPublicCountsAreReadOnlyIfTheStatementNamesThem(t *testing.T) {
 	f.rows(t, "SELECT 'public_counts', count(*) FROM events")
 	_, err := f.Page(t.Context(), "FROM public_counts", 1)
 	assert.ErrorIs(t, err, assert.AnError)
+}
+
+func TestPublicTotalsHaveVersionsAndPlatforms(t *testing.T) {
+	view := catalogOf(t, "acme/kite", "orbit/sail").View()
+	history := &publiccounts.History{
+		Read: time.Date(2025, time.March, 1, 0, 0, 0, 0, time.UTC), Total: 90,
+		Versions: map[string]int64{"v1": 90}, Platforms: map[string]int64{"linux/amd64": 60},
+	}
+	counters := func(p *catalog.Package) []publiccounts.Counter {
+		sources := publiccounts.Sources(&catalog.Package{PublicCounts: []string{"github:acme/" + p.Name, "dockerhub:acme/typo"}})
+		return []publiccounts.Counter{{Source: sources[0], History: history}, {Source: sources[1], History: new(publiccounts.History), Problem: "Unknown."}}
+	}
+
+	f := open(t, sql.Options{PublicCounts: func() (*catalog.View, publiccounts.Counters, error) { return view, counters, nil }})
+	f.scope = sql.Scope{Owner: "acme"}
+	assert.Equal(t, "github:acme/kite,90,90,60,30,2025-03-01",
+		f.rows(t, "SELECT source, total, versions['v1'], platforms['linux/amd64'], platforms[''], read_at::DATE FROM public_totals WHERE problem IS NULL"))
+	assert.Equal(t, "dockerhub:acme/typo,Unknown.", f.rows(t, "SELECT source, problem FROM public_totals WHERE total IS NULL AND read_at IS NULL"))
+
+	_, err := f.Page(t.Context(), "SELECT "+store.ListFunction+"(0) FROM public_counts", 1)
+	assert.ErrorContains(t, err, "refused")
 }

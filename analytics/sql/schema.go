@@ -7,7 +7,7 @@ import (
 	"github.com/tallygate/tallygate/routing/event"
 )
 
-// views returns the views that statements may read: "events", the views of package report, and [publicCounts].
+// views returns the views that statements may read: "events", the views of package report, and [publicViews].
 func views() []View {
 	events := eventsView()
 	list := []View{events}
@@ -21,7 +21,10 @@ func views() []View {
 		}
 		list = append(list, view)
 	}
-	return append(list, publicCounts)
+	for _, v := range publicViews {
+		list = append(list, v.View)
+	}
+	return list
 }
 
 func eventsView() View {

@@ -78,7 +78,10 @@ func (s Scope) packagesIn(view *catalog.View) iter.Seq[*catalog.Package] {
 // a schema in the schema "temp" first, so the guard refuses names that include a schema. The user's statement isn't rewritten
 // instead, because a rewrite could miss a table.
 func (g *guard) restrict(ctx context.Context, conn *sql.Conn, views []report.SQLView) error {
-	hidden := map[string]bool{publicCounts.Name: true} // it is filled with only the rows of the scope
+	hidden := map[string]bool{}
+	for _, v := range publicViews {
+		hidden[v.Name] = true // it is filled with only the rows of the scope
+	}
 	for _, v := range views {
 		if _, err := conn.ExecContext(ctx, "CREATE TEMP VIEW "+v.Name+" AS "+v.SQL); err != nil {
 			return fmt.Errorf("restrict the view %s: %w", v.Name, err)

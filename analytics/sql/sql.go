@@ -79,7 +79,7 @@ type Options struct {
 	Store Store  // if nil, every method returns ErrDisabled
 	Dir   string // the only directory to which the store may write files
 
-	PublicCounts PublicCounts // if nil, the view public_counts is empty
+	PublicCounts PublicCounts // if nil, the views of public counts are empty
 
 	// Timeout limits how long a statement may compute, or wait for its client to read the next
 	// rows; default 2 minutes. It doesn't include time in the queue.
@@ -243,12 +243,11 @@ func (r *Runner) run(ctx context.Context, scope Scope, query string, f func(ctx 
 				return err
 			}
 		}
-		if g.named[publicCounts.Name] {
-			if err := r.fillPublicCounts(limited, conn, scope); err != nil {
-				return err
-			}
+		withViews, err := r.withPublicViews(limited, conn, scope, g.named)
+		if err != nil {
+			return err
 		}
-		return f(limited, conn, statement, progress)
+		return f(withViews, conn, statement, progress)
 	})
 }
 

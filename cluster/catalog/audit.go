@@ -196,6 +196,8 @@ func isAudited(ch Change, actor Actor, before *View) bool {
 		return false // sessions are renewed automatically, not by a user
 	case isUpdate && was.meta().Version == is.meta().Version:
 		return false // only the use of a token was recorded
+	case ch.Kind == KindSecret && actor.Kind == "node" && before.Format() >= publicReadingsFormat && isPublicCount(cmp.Or(is, was).label()):
+		return false // each source has several secrets, which come and go
 	case isUpdate && ch.Kind == KindSecret && actor.Kind == "node":
 		// Nodes update secrets automatically, such as the public counts every day. Entries for these updates
 		// would displace all other entries.
@@ -500,13 +502,28 @@ func (e *AuditEntry) transferredFrom() string {
 // about important changes. If the secret is missing, all existing entries are treated as already announced.
 const AnnouncedChanges = "announced-changes"
 
-// PublicCounts is the name prefix of the secrets that hold public download counts.
-const PublicCounts = "public-counts/"
+// Name prefixes of the secrets that hold public download counts.
+const (
+	PublicReadings = "public-readings/" // followed by a source, "#" and the name of a part
+	PublicCounts   = "public-counts/"   // followed by a source; written by 0.10.0 and older
+)
+
+func isPublicCount(name string) bool {
+	return strings.HasPrefix(name, PublicReadings) || strings.HasPrefix(name, PublicCounts)
+}
+
+// HasPublicCounts reports whether the leader has ever tried to read a source of public counts, such as github:acme/rocket.
+func (v *View) HasPublicCounts(source string) bool {
+	for range v.Secrets(PublicReadings + source + "#") {
+		return true
+	}
+	return v.SecretByName(PublicCounts+source) != nil
+}
 
 // isFetchedData reports whether the named secret holds data that the leader fetched from other services, or built from such data.
 // These secrets change every day, so a query returns their changes only if it asks for secrets.
 func isFetchedData(name string) bool {
-	return strings.HasPrefix(name, PublicCounts) || strings.HasPrefix(name, ReleaseLists) || Apt.isIndex(name) || RPM.isIndex(name)
+	return isPublicCount(name) || strings.HasPrefix(name, ReleaseLists) || Apt.isIndex(name) || RPM.isIndex(name)
 }
 
 // matches compares an entry with all fields but Owner and Before.

@@ -1,6 +1,9 @@
 package catalog
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // A node works with the previous release, and with no older one. All members therefore read [OldestFormat], and a command has that
 // format unless it uses one of the [features]. The first such command makes the leader record in the catalog that every member can
@@ -38,7 +41,8 @@ const (
 	listMembersFormat = 13 // 0.10.0: a list can't be dropped or erased while an exclusion filters by a member of its items
 	tokenUsersFormat  = 13 // 0.10.0: a disabled user gets no token, and only an operator gets the scope cluster
 
-	deletedTokensFormat = 14 // [Deletion.Events]
+	deletedTokensFormat  = 14 // [Deletion.Events]
+	publicReadingsFormat = 14 // no audit entries for the secrets of public counts
 )
 
 // failFrom is [checker.fail] for a rule that Apply follows once the catalog has a format. Previews always follow it.
@@ -70,7 +74,9 @@ type feature struct {
 }
 
 // features lists what needs [Format]. It is emptied at each release. To add one, add a line here and an example to formats_test.go.
-var features = []feature{}
+var features = []feature{
+	{"public readings", func(op *Op) bool { return op.Secret != nil && strings.HasPrefix(op.Secret.Name, PublicReadings) }},
+}
 
 // FormatOf returns the format of a command with the operations.
 func FormatOf(ops []Op) int {

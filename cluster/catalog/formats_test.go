@@ -8,7 +8,9 @@ import (
 )
 
 // featureExamples has operations for each of [features], by its name.
-var featureExamples = map[string][]Op{}
+var featureExamples = map[string][]Op{
+	"public readings": {{Secret: &Secret{Name: PublicReadings + "npm:rocket#recent"}}},
+}
 
 func TestOnlyFeaturesNeedTheNewestFormat(t *testing.T) {
 	assert.Equal(t, OldestFormat, FormatOf(everything()), "format of operations that the previous release knows")

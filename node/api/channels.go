@@ -23,12 +23,16 @@ type ChannelFigure struct {
 
 	Downloads *int64 `json:"downloads,omitempty" doc:"Downloads on the known days of the period. Absent: no day is known"`
 	KnownDays int    `json:"known_days" doc:"Days (UTC) of the period that have a count. The others are unknown, not zero"`
+	EndedDays int    `json:"ended_days" doc:"Days (UTC) of the period that have ended, so that they could have a count"`
 	Estimated bool   `json:"estimated" doc:"Whether some of these days are estimates, because one count was divided among several days"`
 	Total     *int64 `json:"total,omitempty" doc:"Downloads of all time, if the service publishes them"`
 
 	Compared *publiccounts.Comparison `json:"compared,omitempty" doc:"Absent: less than half of the period can be compared"`
-	Change   string                   `json:"change,omitempty" doc:"The result of the comparison, such as up 12%"`
-	Problem  string                   `json:"problem,omitempty" doc:"Why the last reading failed"`
+	Change   string                   `json:"change,omitempty" doc:"The result of the comparison, such as up 12%. It covers only the compared days"`
+
+	ReadAt  *Time  `json:"read_at,omitempty" doc:"Time of the last successful reading"`
+	Stale   bool   `json:"stale,omitempty" doc:"Whether the last attempt has failed, or the next reading is late"`
+	Problem string `json:"problem,omitempty" doc:"Why the source isn't read, or has nothing to count"`
 }
 
 // SourcePackage names a package that has a source of public counts.
@@ -40,7 +44,8 @@ type SourcePackage struct {
 
 func showFigure(f publiccounts.Figure) ChannelFigure {
 	out := ChannelFigure{
-		Source: f.ID(), Service: f.Name, KnownDays: f.KnownDays, Estimated: f.Estimated, Change: f.Change.String(), Problem: f.Problem,
+		Source: f.ID(), Service: f.Name, KnownDays: f.KnownDays, EndedDays: f.EndedDays, Estimated: f.Estimated,
+		Change: f.Change.String(), Stale: f.Age() != "", Problem: f.Problem,
 		Packages: slicesx.Map(f.Packages, func(p *catalog.Package) SourcePackage { return SourcePackage{p.ID, p.Owner, p.Name} }),
 	}
 	if f.IsKnown() {
@@ -48,6 +53,9 @@ func showFigure(f publiccounts.Figure) ChannelFigure {
 	}
 	if f.HasTotal() {
 		out.Total = new(f.Total)
+	}
+	if !f.Read.IsZero() {
+		out.ReadAt = new(Time(f.Read))
 	}
 	if f.Compared.Days > 0 {
 		out.Compared = &f.Compared
@@ -78,7 +86,7 @@ func (a *API) channelFigures(in *SummaryQuery, q report.Query) []ChannelFigure {
 		named.To = report.DaysAfter(q.Period().From, days)
 	}
 	earlier := in.rule(named).Compared(named.Period(), a.opts.Now())
-	return slicesx.Map(a.opts.Counters.Report(a.opts.Catalog.View(), q, earlier), showFigure)
+	return slicesx.Map(a.opts.Counters.Report(a.opts.Catalog.View(), q, earlier, a.opts.Now()), showFigure)
 }
 
 // addChannels adds the highest public counts to a summary, or says that its filters hide them.

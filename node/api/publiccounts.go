@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"net/http"
 	"slices"
 
@@ -19,8 +20,9 @@ type PublicCount struct {
 	Versions  map[string]int64 `json:"versions,omitempty" doc:"Downloads of each version, if the service publishes them"`
 	Platforms []PublicPlatform `json:"platforms,omitempty" doc:"Downloads of all time by platform and architecture, if the service counts files. They add up to the total"`
 	ReadAt    *Time            `json:"read_at,omitempty" doc:"Time of the last successful reading"`
-	Problem   string           `json:"problem,omitempty" doc:"Why the last reading failed"`
-	WaitsTo   *Time            `json:"waits_until,omitempty" doc:"When the service accepts requests again, if its limit delays the first reading"`
+	Problem   string           `json:"problem,omitempty" doc:"Why the source isn't read, or has nothing to count"`
+	Stale     bool             `json:"stale,omitempty" doc:"Whether the last attempt has failed, or the next reading is late"`
+	WaitsTo   *Time            `json:"waits_until,omitempty" doc:"When the service accepts requests again, if its limit delays a reading"`
 }
 
 // PublicPlatform is a service's count of the files for one platform and architecture.
@@ -32,14 +34,15 @@ type PublicPlatform struct {
 
 func showCounter(c publiccounts.Counter) PublicCount {
 	out := PublicCount{ID: c.ID(), Service: c.Name, URL: c.Page(), Hidden: c.Hidden, Versions: c.Versions, Problem: c.Problem}
+	out.Stale = !c.Hidden && c.Age() != ""
 	for _, p := range c.ByPlatform() {
 		out.Platforms = append(out.Platforms, PublicPlatform(p))
 	}
 	if !c.Read.IsZero() {
 		out.ReadAt = new(Time(c.Read))
-		if c.Totals {
-			out.Total = &c.Total
-		}
+	}
+	if c.HasTotal() {
+		out.Total = new(c.Total)
 	}
 	if !c.Waits.IsZero() {
 		out.WaitsTo = new(Time(c.Waits))
@@ -63,7 +66,7 @@ func (a *API) publicCounts() {
 	})
 
 	add := op
-	add.id, add.summary, add.status = "createPublicCount", "Add a source of public download counts, or show a hidden one again", http.StatusCreated
+	add.id, add.summary, add.status = "createPublicCount", "Add a source of public download counts, show a hidden one again, or read one again that has failed", http.StatusCreated
 	add.method = http.MethodPost
 	shown := resource[catalog.Package, PublicCount]{find: packages.find, put: packages.put, show: func(c *Call, p *catalog.Package) PublicCount {
 		for _, counter := range a.opts.Counters(p) {
@@ -78,6 +81,10 @@ func (a *API) publicCounts() {
 	},
 	) ([]catalog.Op, error) {
 		s, err := publiccounts.Add(p, b.Source)
+		hasFailed := func(c publiccounts.Counter) bool { return c.Source == s && c.IsStale && c.Problem != "" }
+		if errors.Is(err, publiccounts.ErrListed) && slices.ContainsFunc(a.opts.Counters(p), hasFailed) {
+			err = nil // storing the package makes the leader try again
+		}
 		if err != nil {
 			return nil, invalid(catalog.CodeTextInvalid, "source", err.Error())
 		}

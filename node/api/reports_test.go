@@ -336,7 +336,12 @@ func TestPublicCounts(t *testing.T) {
 	}
 	counter := env.api.opts.Counters(env.catalog.View().Package("file"))[0]
 	day := time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC)
-	counter.History, counter.Waits = &publiccounts.History{Read: day, Total: 7, Versions: map[string]int64{"1.2": 5}, Problem: "late"}, day.Add(time.Hour)
+	counter.History, counter.Waits = &publiccounts.History{Read: day, Total: 7, Versions: map[string]int64{"1.2": 5}}, day.Add(time.Hour)
+	counter.Problem, counter.IsStale = "late", true
 	env.api.opts.Counters = func(*catalog.Package) []publiccounts.Counter { return []publiccounts.Counter{counter} }
-	env.as("bob", "GET", path, "").expect(t, 200, `"total":7,"versions":{"1.2":5},"read_at":"2026-11-24T00:00:00Z","problem":"late","waits_until":"2026-11-24T01:00:00Z"`)
+	env.as("bob", "GET", path, "").expect(t, 200, `"total":7,"versions":{"1.2":5},"read_at":"2026-11-24T00:00:00Z","problem":"late","stale":true,"waits_until":"2026-11-24T01:00:00Z"`)
+
+	version := env.catalog.View().Package("file").Version
+	env.as("bob", "POST", path, `{"source":"`+counter.ID()+`"}`).expect(t, 201, "late")
+	assert.Greater(t, env.catalog.View().Package("file").Version, version, "adding a source that has failed changes the package")
 }

@@ -237,6 +237,9 @@ func writeTotals(w io.Writer, s *api.SummaryReport) {
 			if s.Previous != nil {
 				before = " (previous period: " + display.Number(s.Previous.Of(m)) + ")"
 			}
+			if m == analytics.Downloads && len(s.Channels) > 0 {
+				before = " through the gateway" + before
+			}
 			line(display.Capital(string(m)), n, before)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	analytics "github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
@@ -70,6 +71,9 @@ func describeFigure(f api.ChannelFigure) string {
 		}
 		parts = append(parts, text)
 	}
+	if f.Change != "" && f.Compared != nil && f.Compared.Days < f.EndedDays {
+		parts = append(parts, f.Compared.String())
+	}
 	if f.Change != "" {
 		parts = append(parts, f.Change)
 	}
@@ -78,8 +82,13 @@ func describeFigure(f api.ChannelFigure) string {
 	}
 
 	text := cmp.Or(strings.Join(parts, ", "), "unknown")
-	if f.Problem != "" {
-		text += " (" + oneLine(f.Problem) + ")"
+
+	notice := oneLine(f.Problem)
+	if f.Stale && f.ReadAt != nil {
+		notice = strings.TrimSpace("Last read on " + time.Time(*f.ReadAt).UTC().Format(time.DateOnly) + ". " + notice)
+	}
+	if notice != "" {
+		text += " (" + notice + ")"
 	}
 	return text
 }

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
-	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/loop"
 	"github.com/tallygate/tallygate/cluster/lib/lru"
 	"github.com/tallygate/tallygate/routing/origin"
@@ -200,7 +199,7 @@ func (r *Reader) stateOf(p Project) *projectState {
 	if r.term != 0 && r.projects[p] == nil {
 		now := r.opts.Now()
 		s := &projectState{project: p, term: r.term, lock: semaphore.NewWeighted(1), hashing: semaphore.NewWeighted(1), read: now.Add(-uploadTime), advisoriesRead: now}
-		if repository, ok := strings.CutPrefix(string(p), gitHub); ok && !r.opts.OnRequest && r.opts.Store.View().SecretByName(catalog.PublicCounts+"github:"+repository) != nil {
+		if repository, ok := strings.CutPrefix(string(p), gitHub); ok && !r.opts.OnRequest && r.opts.Store.View().HasPublicCounts("github:"+repository) {
 			s.wholeDue = now.Add(day + 6*time.Hour) // see [Reader.All]
 		}
 		r.projects[p] = s

@@ -68,6 +68,7 @@ type line struct {
 	Share  string  `json:"-"`
 
 	IsLevel bool   `json:"-"`                // the line shows a level, such as installations, so its label gives the last value, not the mean
+	HasGaps bool   `json:"-"`                // the line is interrupted where a bucket is unknown
 	Dashed  bool   `json:"dashed,omitempty"` // the line shows the earlier period
 	Began   int    `json:"-"`                // the bucket in which counting began; those before it aren't averaged
 	Mean    string `json:"-"`                // text at the line's end; empty: the mean of the whole buckets
@@ -276,9 +277,12 @@ func (c *chart) y(n int64) float64 { return 100 - 100*float64(n)/float64(c.Data.
 // draw sets a line's paths. In a stack, its area begins at the heights of floor.
 func (c *chart) draw(l *line, floor []int64) {
 	top, whole := c.Data.Top, c.whole(l.Values)
-	if c.Data.Stacked {
+	switch {
+	case c.Data.Stacked:
 		l.Area = area(whole, floor, top)
-	} else {
+	case l.HasGaps:
+		l.Path, l.Dots = interrupted(whole, top)
+	default:
 		l.Path = polyline(whole, top)
 	}
 

@@ -32,6 +32,23 @@ func polyline(counts []int64, top int64) string {
 	return "M" + strings.Join(points, "L")
 }
 
+// interrupted returns the path through counts that ends before each negative one, and the dots of the counts without a neighbor.
+func interrupted(counts []int64, top int64) (path, dots string) {
+	isKnown := func(i int) bool { return i >= 0 && i < len(counts) && counts[i] >= 0 }
+	for i := range counts {
+		switch {
+		case !isKnown(i):
+		case isKnown(i - 1):
+			path += "L" + point(counts, i, top)
+		case isKnown(i + 1):
+			path += "M" + point(counts, i, top)
+		default:
+			dots += dot(counts, i, top)
+		}
+	}
+	return path, dots
+}
+
 // area returns the closed path between heights and a floor, without the buckets whose height is negative. A single bucket becomes a
 // column to be visible.
 func area(heights, floor []int64, top int64) string {

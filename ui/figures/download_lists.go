@@ -218,11 +218,13 @@ func (s *handler) publicTotalsTable(_ *http.Request, st state) (*table, error) {
 	}
 
 	t := st.newTable("public totals", 0)
-	t.columns = slices.Concat(columns("VARCHAR", "source", "service", "by", "value"), columns("BIGINT", "total"), columns("DOUBLE", "share"))
+	t.columns = slices.Concat(columns("VARCHAR", "source", "service", "by", "value"), columns("BIGINT", "total"), columns("DOUBLE", "share"), columns("VARCHAR", "last_read"))
 	for _, c := range s.opts.Counters.Shown(st.pkg) {
 		for _, list := range totalsOf(c, maxFileRows) {
 			for _, row := range list.Rows {
-				t.rows = append(t.rows, []string{c.ID(), c.Name, strings.ToLower(list.By), row.Label, countCell(row.Downloads), shareCell(row.Downloads, list.Whole)})
+				t.rows = append(t.rows, []string{
+					c.ID(), c.Name, strings.ToLower(list.By), row.Label, countCell(row.Downloads), shareCell(row.Downloads, list.Whole), readCell(c),
+				})
 			}
 		}
 	}

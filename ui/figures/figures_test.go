@@ -44,11 +44,11 @@ func TestPublicCountsBelongToTheBucketOfTheirNoon(t *testing.T) {
 	for period, want := range map[string][]int64{
 		"from=2026-11-16&to=2026-11-18&step=day":                     {2, -1, 8},
 		"from=2026-11-16&to=2026-11-18&step=day&tz=America/New_York": {2, -1, 8},
-		"from=2026-11-09&to=2026-11-18&step=week":                    {1, 10},
+		"from=2026-11-15&to=2026-11-18&step=week":                    {1, -1},
+		"from=2026-11-18&to=2026-11-19&step=week":                    {24},
 		"from=2026-11-17&to=2026-11-17&step=day":                     {-1},
 	} {
-		p := stateOf(t, period).period
-		got := byBucket(publiccounts.Counter{Channel: new(publiccounts.Channel), History: history}, p.buckets(), p.span())
+		got := byBucket(publiccounts.Counter{History: history}, stateOf(t, period))
 		assert.Equal(t, want, got, "%s: counts by bucket", period)
 	}
 }

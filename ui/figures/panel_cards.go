@@ -28,6 +28,8 @@ type card struct {
 	Href    string
 	Current bool
 
+	Whose string // set if the page also shows public counts
+
 	Figure string // empty: its events have expired
 	Exact  string // the figure in full, with what it counts
 	Share  string // of the figure without filters, such as "12% of 2.4k"; may be empty
@@ -79,6 +81,9 @@ func (s *handler) cards(ctx context.Context, st state) *cards {
 	for _, m := range append([]measure{main}, others...) {
 		c := f.card(m, st.thanInSentence())
 		c.Href, c.Current = st.withMeasure(m).href(), m == st.measure
+		if m.Key == report.Downloads && st.showsPublicCounts() && s.opts.Counters.Any(s.Catalog(), st.query()) {
+			c.Whose = throughGateway
+		}
 
 		isUsual := m == main || m.Key == f.sourcesKey
 		if isUsual || c.Current || c.counted {

@@ -5,13 +5,13 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/analytics/report/display"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/cluster/lib/slicesx"
-	"github.com/tallygate/tallygate/cluster/lib/timex"
 	"github.com/tallygate/tallygate/ui/page"
 )
 
@@ -37,15 +37,15 @@ type channelRow struct {
 // publicFigure is a source's figure on a page.
 type publicFigure struct {
 	publiccounts.Figure
-	OnlyDays int64 // KnownDays, if a past day of the period is unknown
+	Why string // why the figure is out of date; may be empty
 }
 
+// publicFigure adds the notice that the page's reader may see. Outsiders get no advice that is meant for the owner.
 func (st state) publicFigure(f publiccounts.Figure) publicFigure {
-	today := report.DaysAfter(st.now.In(st.period.Zone), 0)
-	if f.KnownDays >= report.WholeDays(st.period.From, timex.Earliest(st.period.To, today)) {
-		return publicFigure{Figure: f}
+	if st.link != nil {
+		return publicFigure{f, f.Age()}
 	}
-	return publicFigure{f, int64(f.KnownDays)}
+	return publicFigure{f, f.Notice()}
 }
 
 // maxChannelLinks limits the packages that a row names.
@@ -58,12 +58,12 @@ func (s *handler) publicCounts(st state) []publiccounts.Figure {
 	}
 	named := st.period.named()
 	earlier := named.rule(st.compare).Compared(named.span(), st.now)
-	return s.opts.Counters.Report(s.Catalog(), st.query().OfPackages(), earlier)
+	return s.opts.Counters.Report(s.Catalog(), st.query().OfPackages(), earlier, st.now)
 }
 
 // hasPublicCounts reports whether a link with this query has any source to show.
 func (s *handler) hasPublicCounts(q report.Query) bool {
-	return len(s.opts.Counters.Report(s.Catalog(), q, report.Span{})) > 0
+	return publiccounts.Follows(q) && s.opts.Counters.Any(s.Catalog(), q)
 }
 
 // channels returns the first rows of the list, or nil if no package has a source.
@@ -92,7 +92,7 @@ func (s *handler) channels(st state, limit int) *channels {
 		}
 		p.Compared = p.Compared || f.Compared.Days > 0
 		p.Totals = p.Totals || f.HasTotal()
-		p.Waiting = p.Waiting || f.Tried.IsZero() && f.Waits.IsZero() && !s.opts.CountersOff
+		p.Waiting = p.Waiting || f.IsAwaited() && !s.opts.CountersOff
 	}
 	return p
 }
@@ -132,6 +132,7 @@ func (s *handler) channelsTable(_ *http.Request, st state) (*table, error) {
 		columns("BIGINT", "downloads", "known_days"),
 		columns("VARCHAR", "estimated"),
 		columns("BIGINT", "compared_days", "compared_downloads", "previous_downloads", "total"),
+		columns("VARCHAR", "last_read", "problem"),
 	)}
 	known := func(n int64, isKnown bool) string {
 		if !isKnown {
@@ -146,10 +147,18 @@ func (s *handler) channelsTable(_ *http.Request, st state) (*table, error) {
 			f.ID(), f.Name, slicesx.Join(f.Packages, " ", display.PackageName),
 			known(f.Downloads, f.IsKnown()), strconv.Itoa(f.KnownDays), strconv.FormatBool(f.Estimated),
 			strconv.Itoa(f.Compared.Days), known(f.Compared.Downloads, isCompared), known(f.Compared.Previous, isCompared),
-			known(f.Total, f.HasTotal()),
+			known(f.Total, f.HasTotal()), readCell(f.Counter), f.Problem,
 		})
 	}
 	return t, nil
+}
+
+// readCell returns the date (UTC) of a source's last reading, or "".
+func readCell(c publiccounts.Counter) string {
+	if c.Read.IsZero() {
+		return ""
+	}
+	return c.Read.UTC().Format(time.DateOnly)
 }
 
 var errChannelsFiltered = &page.Error{

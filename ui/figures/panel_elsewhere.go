@@ -4,9 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"slices"
-	"sort"
-	"time"
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -20,6 +17,8 @@ import (
 type elsewhere struct {
 	frame
 	Chart      *chart // nil: no days to show
+	Step       report.Bucket
+	HasGaps    bool // the chart leaves out buckets with an unknown day
 	Rows       []publicRow
 	Totals     [][]publicTotals // for each service that counts versions or files
 	Unfiltered string           // URL of the page without the filters that hide public counts; empty: it has none
@@ -29,12 +28,15 @@ type elsewhere struct {
 
 // publicRow is the gateway, or a service.
 type publicRow struct {
-	line                          // its slot is zero if it isn't on the chart
-	Counter *publiccounts.Counter // nil: the gateway
-	Figure  publicFigure          // of the counter
-	Read    string                // date of the last reading; empty: never
-	Waits   string                // when the service will accept requests again; empty: it accepts them already
+	line                           // its slot is zero if it isn't on the chart
+	Counter  *publiccounts.Counter // nil: the gateway
+	Figure   publicFigure          // of the counter
+	Read     string                // date of the last reading; empty: never
+	IsShared bool                  // the counter is that of a repository with other packages
 }
+
+// throughGateway is the name of the gateway's own figure where public counts are shown too.
+const throughGateway = "Through the gateway"
 
 func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 	if s.opts.Counters == nil || st.pkg == nil || st.link != nil {
@@ -57,13 +59,8 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 		p.Unfiltered = st.withFilters(nil).href()
 		return p
 	}
-	figures := map[publiccounts.Source]publiccounts.Figure{}
-	for _, f := range s.opts.Counters.Report(s.Catalog(), q, report.Span{}) {
-		figures[f.Source] = f
-	}
-
 	starts := st.period.buckets()
-	own := publicRow{line: line{Slot: 1, Label: "This gateway"}}
+	own := publicRow{line: line{Slot: 1, Label: throughGateway}}
 	points, err := s.points(ctx, st.withMeasure(measures[0]).withFilters(nil))
 	if s.settle(ctx, &p.frame, err); err == nil {
 		own.Counts = fill(starts, points)
@@ -73,24 +70,18 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 		p.frame = frame{ID: p.ID, URL: p.URL} // the other counts don't need the gateway's
 	}
 	for i, c := range list {
-		row := publicRow{line: line{Label: c.Name}, Counter: &c}
+		row := publicRow{line: line{Label: c.Name, HasGaps: true}, Counter: &c}
+		row.IsShared = s.opts.Counters.IsShared(s.Catalog().PackagesOf(st.pkg.Owner), st.pkg, c)
 		if i+2 <= maxLines {
 			row.Slot = i + 2
 		}
-		row.Figure = st.publicFigure(figures[c.Source])
-		row.Count = row.Figure.Downloads
-		row.Counts = byBucket(c, starts, st.period.span())
+		row.Figure = st.publicFigure(c.Figure(st.period.span(), report.Span{}, st.now))
+		row.Counts = byBucket(c, st)
 		if !c.Read.IsZero() {
 			row.Read = c.Read.In(st.period.Zone).Format("2 January 2006, 15:04")
 		}
-		if !c.Waits.IsZero() {
-			row.Waits = c.Waits.In(st.period.Zone).Format("15:04")
-		}
 
-		awaitsFirstReading := row.Read == "" && row.Waits == "" && c.Problem == ""
-		if awaitsFirstReading && !s.opts.CountersOff {
-			p.Waiting = true
-		}
+		p.Waiting = p.Waiting || c.IsAwaited() && !s.opts.CountersOff
 		p.Rows = append(p.Rows, row)
 		if tables := totalsOf(c, publicVersions); tables != nil {
 			p.Totals = append(p.Totals, tables)
@@ -100,29 +91,41 @@ func (s *handler) elsewhere(ctx context.Context, st state) *elsewhere {
 	return p
 }
 
-// byBucket returns the counts of a counter by bucket, or -1 where they are unknown.
-func byBucket(c publiccounts.Counter, starts []time.Time, period report.Span) []int64 {
-	counts := slices.Repeat([]int64{report.Unknown}, len(starts))
-	for d := range c.DaysIn(period) {
-		bucket := max(sort.Search(len(starts), func(j int) bool { return starts[j].After(d.Noon()) })-1, 0)
-		counts[bucket] = max(counts[bucket], 0) + d.Downloads
+// byBucket returns the counts of a counter by bucket. A bucket is [report.Unknown] if one of its days is, because the rest would
+// look like a fall.
+func byBucket(c publiccounts.Counter, st state) (counts []int64) {
+	for _, start := range st.period.buckets() {
+		f := c.Figure(st.period.bucket(start).span(), report.Span{}, st.now)
+		if !f.IsKnown() || f.IsPartial() {
+			f.Downloads = report.Unknown
+		}
+		counts = append(counts, f.Downloads)
 	}
 	return counts
 }
 
-// draw draws the rows, unless the period is shown by hour.
+// draw draws the rows, unless the period is shown by hour, or no source knows a whole bucket.
 func (p *elsewhere) draw(st state) {
 	var lines []line
-	label := "Downloads per " + string(st.period.Step) + ", " + st.period.String() + ":"
-	for i := range p.Rows {
-		l := &p.Rows[i].line
-		if l.Slot > 0 {
-			label += " " + l.Label + " " + display.Number(l.Count) + "."
+	label, hasPublicLine := "Downloads per "+string(st.period.Step)+", "+st.period.String()+":", false
+	for _, row := range p.Rows {
+		lines = append(lines, row.line)
+		switch {
+		case row.Slot == 0:
+		case row.Counter == nil:
+			label += " " + row.Label + " " + display.Number(row.Count) + "."
+		default:
+			label += " " + row.Label + " " + row.Figure.DownloadsInWords() + "."
+			hasPublicLine = hasPublicLine || lastKnown(row.Counts) >= 0
+			p.HasGaps = p.HasGaps || row.Figure.IsKnown() && row.Figure.IsPartial()
 		}
-		lines = append(lines, *l)
 	}
-	if st.period.Step != report.Hour && slices.ContainsFunc(p.Rows, func(r publicRow) bool { return r.Figure.IsKnown() }) {
-		p.Chart = newCountLines(st, lines, label)
+
+	if st.period.Step != report.Hour && hasPublicLine {
+		p.Chart, p.Step = newCountLines(st, lines, label), st.period.Step
+		if p.Rows[0].Counter == nil {
+			p.Chart.Lines[0].End.Name = "Gateway" // its label is too long for the end of a line
+		}
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 // channelColumn is a column of the list of releases, with one service's downloads of all time.
 type channelColumn struct {
-	publiccounts.Source
+	publiccounts.Counter
 	downloads map[string]int64 // by versionKey
 }
 
@@ -34,7 +34,7 @@ func channelColumns(p *catalog.Package, counters []publiccounts.Counter) (column
 			return !strings.EqualFold(string(product.Project), c.Page())
 		})
 
-		column := channelColumn{Source: c.Source, downloads: map[string]int64{}}
+		column := channelColumn{Counter: c, downloads: map[string]int64{}}
 		for tag, n := range c.Versions {
 			if version := versionOfTag(products, tag); version != "" {
 				column.downloads[versionKey(version)] += n

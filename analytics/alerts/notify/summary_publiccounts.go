@@ -2,6 +2,7 @@ package notify
 
 import (
 	"strings"
+	"time"
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
@@ -18,6 +19,9 @@ type PublicCount struct {
 	Estimated bool   `json:"estimated,omitempty"`
 	Change    string `json:"change,omitempty"` // empty: not compared
 	Total     *int64 `json:"total,omitempty"`  // of all time; nil if unknown
+
+	Compared publiccounts.Comparison `json:"compared,omitzero"` // what Change compares
+	ReadAt   time.Time               `json:"read_at,omitzero"`
 }
 
 // topSources limits the sources in the text, because chat services reject long messages. The JSON has all of them.
@@ -25,7 +29,7 @@ const topSources = 20
 
 // addPublicCounts adds the figure of each source to sum, and returns a paragraph with a line for each, or "".
 func (s *Service) addPublicCounts(sum *Summary, q report.Query, p period) string {
-	figures := s.opts.Counters.Report(s.opts.View(), q.OfPackages(), p.rule.Earlier(q.Period(), s.opts.Now()))
+	figures := s.opts.Counters.Report(s.opts.View(), q.OfPackages(), p.rule.Earlier(q.Period(), s.opts.Now()), s.opts.Now())
 	switch {
 	case len(figures) == 0:
 		return ""
@@ -37,7 +41,7 @@ func (s *Service) addPublicCounts(sum *Summary, q report.Query, p period) string
 	for i, f := range figures {
 		sum.PublicCounts = append(sum.PublicCounts, publicCountOf(f))
 		if i < topSources {
-			lines = append(lines, f.Name+" ("+f.Of+"): "+figureInWords(f, int(p.to.Sub(p.from)/day)))
+			lines = append(lines, f.Name+" ("+f.Of+"): "+figureInWords(f))
 		}
 	}
 	if more := len(figures) - topSources; more > 0 {
@@ -47,7 +51,7 @@ func (s *Service) addPublicCounts(sum *Summary, q report.Query, p period) string
 }
 
 func publicCountOf(f publiccounts.Figure) PublicCount {
-	c := PublicCount{Source: f.ID(), Service: f.Name, KnownDays: f.KnownDays, Estimated: f.Estimated, Change: f.Change.String()}
+	c := PublicCount{Source: f.ID(), Service: f.Name, KnownDays: f.KnownDays, Estimated: f.Estimated, Change: f.Change.String(), Compared: f.Compared, ReadAt: f.Read}
 	if f.IsKnown() {
 		c.Downloads = &f.Downloads
 	}
@@ -57,24 +61,21 @@ func publicCountOf(f publiccounts.Figure) PublicCount {
 	return c
 }
 
-// figureInWords returns the figure of a period with the given number of days, such as "about 1,200 on 5 of 7 days (up 12%)".
-func figureInWords(f publiccounts.Figure, days int) string {
+// figureInWords returns a figure with its change, such as "about 1,200 on 5 of 7 days (up 12%)". A summary may go to a chat with
+// outsiders, so it gives only the date of a figure that is out of date.
+func figureInWords(f publiccounts.Figure) string {
+	text, change := f.DownloadsInWords(), f.Change.String()
 	switch {
 	case !f.IsKnown() && f.HasTotal():
-		return "unknown for this period, " + display.Number(f.Total) + " of all time"
-	case !f.IsKnown():
-		return "unknown"
+		text += " for this period, " + display.Number(f.Total) + " of all time"
+	case change != "" && f.ComparesPart():
+		text += " (" + f.Compared.String() + ", " + change + ")"
+	case change != "":
+		text += " (" + change + ")"
 	}
 
-	text := display.Number(f.Downloads)
-	if f.Estimated {
-		text = "about " + text
-	}
-	if f.KnownDays < days {
-		text += " on " + display.Number(int64(f.KnownDays)) + " of " + display.Number(int64(days)) + " days"
-	}
-	if change := f.Change.String(); change != "" {
-		text += " (" + change + ")"
+	if age := f.Age(); age != "" {
+		text += ". " + age
 	}
 	return text
 }

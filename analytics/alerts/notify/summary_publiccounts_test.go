@@ -24,7 +24,7 @@ func TestASummaryHasALineForEachSource(t *testing.T) {
 	week := lastWeek(w.now)
 	histories := map[string]*publiccounts.History{
 		"pypi":   {First: week.from.AddDate(0, 0, -7), Days: slices.Concat(slices.Repeat([]int64{1000}, 7), slices.Repeat([]int64{1500}, 7))},
-		"npm":    {First: week.from, Days: []int64{4, -1, 5}, Spread: []report.Span{{From: week.from, To: week.to}}},
+		"npm":    {First: week.from, Days: []int64{4, -1, 5}, Estimated: []bool{true}},
 		"github": {Read: w.now, Total: 4321},
 	}
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/tallygate/tallygate/analytics/publiccounts"
 	"github.com/tallygate/tallygate/analytics/report"
 	"github.com/tallygate/tallygate/cluster/catalog"
 	"github.com/tallygate/tallygate/routing/domains"
@@ -45,6 +46,9 @@ type Options struct {
 	Certificates func() CertificateState
 	Releases     *releases.Lists
 
+	Counters   publiccounts.Counters // nil: no public counts are read
+	OldMembers func() []string       // names of the members that run the previous release
+
 	// Table returns the routing table, once it includes the catalog's last change. If Table is nil, links aren't checked.
 	Table func(ctx context.Context) *table.Table
 
@@ -68,6 +72,7 @@ type Finder struct {
 	filters  cachedCheck[[]wrongFilter]
 	links    cachedCheck[linkFacts]
 	logins   cachedCheck[[]sharedLogin]
+	counts   cachedCheck[countFacts]
 }
 
 // New returns a finder. It reads nothing until it is asked.
@@ -84,6 +89,7 @@ func New(opts Options) *Finder {
 	f.filters = cachedCheck[[]wrongFilter]{f: f, read: f.readFilters, ofCatalog: true}
 	f.links = cachedCheck[linkFacts]{f: f, read: f.readLinks, ofCatalog: true}
 	f.logins = cachedCheck[[]sharedLogin]{f: f, read: f.readLogins, ofCatalog: true}
+	f.counts = cachedCheck[countFacts]{f: f, read: f.readCounts, ofCatalog: true}
 	return f
 }
 
@@ -109,6 +115,7 @@ type Findings struct {
 	filters  []wrongFilter
 	links    linkFacts
 	logins   []sharedLogin
+	counts   countFacts
 }
 
 // Find returns observations that are at most maxAge old. When ctx ends, it returns the last known ones,
@@ -122,9 +129,10 @@ func (f *Finder) Find(ctx context.Context, maxAge time.Duration) *Findings {
 	f.filters.start(q)
 	f.links.start(q)
 	f.logins.start(q)
+	f.counts.start(q)
 
 	s := &Findings{f: f}
-	var ok [7]bool
+	var ok [8]bool
 	s.nodes, ok[0] = f.nodes.get(ctx, q)
 	s.failures, ok[1] = f.failures.get(ctx, q)
 	s.hosts, ok[2] = f.hosts.get(ctx, q)
@@ -132,6 +140,7 @@ func (f *Finder) Find(ctx context.Context, maxAge time.Duration) *Findings {
 	s.filters, ok[4] = f.filters.get(ctx, q)
 	s.links, ok[5] = f.links.get(ctx, q)
 	s.logins, ok[6] = f.logins.get(ctx, q)
+	s.counts, ok[7] = f.counts.get(ctx, q)
 	s.Complete, s.At = !slices.Contains(ok[:], false), s.nodes.at
 	return s
 }
@@ -216,6 +225,7 @@ func (s *Findings) List(ctx context.Context, scope Scope) (List, error) {
 	list = append(list, v.releaseProblems(s.releases)...)
 	list = append(list, v.linkProblems(s.links)...)
 	list = append(list, v.loginProblems(s.logins)...)
+	list = append(list, v.countProblems(s.counts)...)
 	list = append(list, v.filterProblems(s.filters)...)
 	list = append(list, v.relayProblems(s.nodes.Nodes)...)
 	list = append(list, v.unchecked(list, s.failures.err, s.releases.err)...)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"time"
 
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
@@ -40,8 +39,10 @@ const maxDecoded = 16 << 20
 
 // Load decodes the value that is stored under a name. If no such value exists, it leaves the destination unchanged and returns
 // nil.
-func (s *Store) Load(name string, into any) error {
-	view := s.View()
+func (s *Store) Load(name string, into any) error { return s.LoadFrom(s.View(), name, into) }
+
+// LoadFrom is [Store.Load] for one state of the catalog.
+func (s *Store) LoadFrom(view *catalog.View, name string, into any) error {
 	secret := view.SecretByName(name)
 	if secret == nil {
 		return nil
@@ -64,28 +65,17 @@ func (s *Store) Seal(name string, value any) ([]byte, error) {
 }
 
 // Save stores a value. It succeeds only while this node is the leader in the given term.
-func (s *Store) Save(ctx context.Context, term uint64, name string, value any) (err error) {
-	secret := &catalog.Secret{ID: catalog.NewID(), Name: name}
-	if old := s.View().SecretByName(name); old != nil {
-		secret.ID = old.ID
-	}
-	if secret.Sealed, err = s.Seal(name, value); err != nil {
-		return err
-	}
-	if len(secret.Sealed) > catalog.MaxSecretBytes {
-		return ErrTooLarge
-	}
-	return s.change(ctx, term, catalog.Op{Secret: secret})
+func (s *Store) Save(ctx context.Context, term uint64, name string, value any) error {
+	b := s.NewBatch()
+	b.Put(name, value)
+	return b.Commit(ctx, term)
 }
 
 // Delete deletes a stored value. It succeeds only while this node is the leader in the given term.
 func (s *Store) Delete(ctx context.Context, term uint64, secret *catalog.Secret) error {
-	return s.change(ctx, term, catalog.Op{Delete: &catalog.Ref{Kind: catalog.KindSecret, ID: secret.ID}})
-}
-
-func (s *Store) change(ctx context.Context, term uint64, op catalog.Op) error {
-	result, err := s.ProposeAs(ctx, term, catalog.NewCommand(time.Now(), s.Actor, op))
-	return errors.Join(err, result.Err())
+	b := s.NewBatch()
+	b.Delete(secret.Name)
+	return b.Commit(ctx, term)
 }
 
 // GitHubToken returns the token for GitHub, or "". The operator sets it in a file or as a credential.

@@ -5,11 +5,13 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
+	"iter"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -38,6 +40,8 @@ func (c fakeCatalog) Package(id string) *catalog.Package {
 	}
 	return nil
 }
+
+func (c fakeCatalog) PackagesOf(string) iter.Seq[*catalog.Package] { return slices.Values(c) }
 
 func (c fakeCatalog) PackageByName(owner string, typ catalog.PackageType, name string) *catalog.Package {
 	for _, p := range c {

@@ -68,7 +68,7 @@ func (b *Badges) page(k kind, find func(Catalog, *http.Request) *catalog.Package
 				b.writeNotFound(w, r, "source", l.params)
 				return
 			}
-			l.label, l.message = labels[k]+" from "+f.Name, sourceMessage(f)
+			l.label, l.message = b.sourceLabel(pkg, f.Counter), sourceMessage(f)
 		} else {
 			k := k.sentBy(query.Get("sender"))
 			l.label = labels[k]

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"slices"
 	"time"
 
 	"github.com/tallygate/tallygate/analytics/publiccounts"
@@ -25,26 +24,37 @@ func (b *Badges) sourceFigure(p *catalog.Package, source string) (publiccounts.F
 	today := b.now().UTC().Truncate(24 * time.Hour)
 	recent := report.Span{From: today.AddDate(0, 0, -recentDays), To: today}
 
-	for _, f := range b.counters.ReportOn(slices.Values([]*catalog.Package{p}), recent, report.Span{}) {
-		if f.ID() == id {
-			return f, true
-		}
+	c, isShown := b.counters.Find(p, id)
+	if !isShown {
+		return publiccounts.Figure{}, false
 	}
-	return publiccounts.Figure{}, false
+	return c.Figure(recent, report.Span{}, today), true
+}
+
+// sourceLabel returns the label for a source's figure. That of a repository with several packages isn't one package's.
+func (b *Badges) sourceLabel(p *catalog.Package, s publiccounts.Counter) string {
+	if b.counters.IsShared(b.catalog().PackagesOf(p.Owner), p, s) {
+		return labels[installs] + " of " + s.Of + " from " + s.Name
+	}
+	return labels[installs] + " from " + s.Name
 }
 
 // sourceMessage returns the text for a source's figure, or "" if it is unknown. "12.3k+" means that some days are unknown.
 func sourceMessage(f publiccounts.Figure) string {
+	var text string
 	switch {
 	case f.HasTotal():
-		return display.Compact(f.Total) + " in total"
+		text = display.Compact(f.Total) + " in total"
 	case !f.IsKnown():
 		return ""
+	case f.IsPartial():
+		text = display.Compact(f.Downloads) + "+ in the last " + display.Number(recentDays) + " days"
+	default:
+		text = display.Compact(f.Downloads) + " in the last " + display.Number(recentDays) + " days"
 	}
 
-	text := display.Compact(f.Downloads)
-	if f.KnownDays < recentDays {
-		text += "+"
+	if f.IsOverdue {
+		text += ", as of " + f.Read.UTC().Format("2 Jan 2006")
 	}
-	return text + " in the last " + display.Number(recentDays) + " days"
+	return text
 }

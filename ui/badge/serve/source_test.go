@@ -21,12 +21,13 @@ func TestABadgeCanNameASource(t *testing.T) {
 		"pypi:tool":           {First: today.AddDate(0, 0, -40), Days: slices.Repeat([]int64{10}, 41)},
 		"npm:tool":            {First: today.AddDate(0, 0, -3), Days: []int64{4, -1, 5}},
 		"dockerhub:acme/tool": {},
+		"crates:late":         {Read: today.AddDate(0, 0, -3), Total: 7},
 		"npm:hidden":          {First: today.AddDate(0, 0, -1), Days: []int64{1}},
 	}
 	counters := func(*catalog.Package) (list []publiccounts.Counter) {
 		for id, h := range histories {
 			source := publiccounts.Sources(&catalog.Package{PublicCounts: []string{id}})[0]
-			list = append(list, publiccounts.Counter{Source: source, History: h, Hidden: source.Of == "hidden"})
+			list = append(list, publiccounts.Counter{Source: source, History: h, Hidden: source.Of == "hidden", IsOverdue: source.Of == "late"})
 		}
 		return list
 	}
@@ -38,10 +39,11 @@ func TestABadgeCanNameASource(t *testing.T) {
 		status int
 		want   string
 	}{
-		{"/installs-badge/acme/tool?source=github:acme/tool", 200, "downloads from GitHub releases: 12.3k in total"},
+		{"/installs-badge/acme/tool?source=github:acme/tool", 200, "downloads of acme/tool from GitHub releases: 12.3k in total"},
 		{"/package/installs-badge/p2?source=pypi:tool", 200, "downloads from PyPI: 300 in the last 30 days"},
 		{"/package/installs-badge/p2?source=npm:tool&sender=person", 200, "downloads from npm: 9+ in the last 30 days"},
 		{"/package/installs-badge/p4?source=dockerhub:acme/tool", 200, "downloads from Docker Hub: unknown"},
+		{"/package/installs-badge/p2?source=crates:late", 200, "7 in total, as of 26 Feb 2025"},
 		{"/package/installs-badge/p2?source=npm:hidden", 404, "source not found"},
 		{"/package/installs-badge/p2?source=npm:other", 404, "source not found"},
 		{"/installs-badge/acme/secret?source=pypi:tool", 404, "package not found"},
