@@ -12,7 +12,7 @@ import (
 	"github.com/tallygate/tallygate/cluster/catalog"
 )
 
-// History is what is known of a source's downloads.
+// History has a source's daily downloads and its totals.
 type History struct {
 	readings.History
 	records.Totals
@@ -24,7 +24,7 @@ type Counter struct {
 	*History      // shared, so it must not be changed
 	Hidden   bool // a user has hidden the counter, so it is no longer read
 
-	// Problem says why the source isn't read, or why it has nothing to count. It may have advice for the package's owner.
+	// Problem explains why the source isn't read, or why it has nothing to count. It may have advice for the package's owner.
 	Problem   string
 	IsMissing bool      // the service doesn't know the name
 	Waits     time.Time // when the service accepts requests again, if its rate limit is the problem

@@ -45,7 +45,7 @@ func (of Counters) Find(p *catalog.Package, id string) (Counter, bool) {
 	return Counter{}, false
 }
 
-// IsShared reports whether a package's counter is that of a repository which another of the owner's packages shows too, under any
+// IsShared reports whether a package's counter is a repository that another of the owner's packages shows too, under any
 // name. Its figure then isn't the package's own.
 func (of Counters) IsShared(ofOwner iter.Seq[*catalog.Package], p *catalog.Package, c Counter) bool {
 	if c.Channel != gitHub {

@@ -90,7 +90,7 @@ func fetchPyPI(ctx context.Context, c *client, of string) (answer, error) {
 		return answer{Reading: days.reading(c.now)}, nil
 	}
 
-	index := *c.Client // its limits aren't those of pypistats.org
+	index := *c.Client // PyPI has its own rate limit
 	index.Until = time.Time{}
 	switch _, err := index.Get(ctx, "https://pypi.org/pypi/"+url.PathEscape(of)+"/json", new(struct{})); {
 	case errors.Is(err, webapi.ErrMissing):

@@ -32,7 +32,7 @@ type publicRow struct {
 	Counter  *publiccounts.Counter // nil: the gateway
 	Figure   publicFigure          // of the counter
 	Read     string                // date of the last reading; empty: never
-	IsShared bool                  // the counter is that of a repository with other packages
+	IsShared bool                  // the counter is a repository that other packages share
 }
 
 // throughGateway is the name of the gateway's own figure where public counts are shown too.

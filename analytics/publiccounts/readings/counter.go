@@ -35,7 +35,7 @@ type point struct {
 // are unknown at first, and estimates later. After a fall that lasts, counting continues from the new level. The total is the first
 // reading plus all accepted rises.
 //
-// The first day of opening, and that of its last reading, have only a part of their count.
+// In opening, the first day and the day of the last reading have only a part of their count.
 func Counter(opening History, list []Reading) History {
 	points, total := acceptedPoints(opening, list)
 
@@ -63,7 +63,7 @@ func acceptedPoints(opening History, list []Reading) (points []point, total int6
 	for _, r := range list {
 		total += r.Undated
 
-		// A leader's clock may have been wrong. That of the last reading decides.
+		// A leader's clock may have been wrong. The time of the last reading is trusted.
 		if r.At > list[len(list)-1].At || len(points) > 0 && r.At <= points[len(points)-1].at {
 			hasSkipped = true
 			continue

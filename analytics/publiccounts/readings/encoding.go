@@ -7,7 +7,7 @@ import (
 
 // The encoding begins with its version. Each reading then has a byte with a bit for each of its [fields] that differs from the
 // expected value, these differences as varints, and its counts. A day of a counter takes about five bytes, and decoding is much
-// faster than that of compressed JSON. Every node keeps all readings in memory, and decodes them after a start.
+// faster than for compressed JSON. Every node keeps all readings in memory, and decodes them after a start.
 const encodingVersion = 1
 
 // ErrEncoding is returned for data that [Encode] of this release can't have written.

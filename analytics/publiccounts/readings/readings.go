@@ -1,7 +1,7 @@
 // Package readings derives the downloads of each day from what a service said over time.
 //
 // A reading never changes, and each [Rule] is a pure function of all readings. So later readings can show that an answer was odd, and
-// no single answer falsifies the history for good. The package does no I/O.
+// no single answer falsifies the history permanently. The package does no I/O.
 package readings
 
 import (
@@ -22,7 +22,7 @@ func dateAt(unix int64) Date { return Date(unix / secondsPerDay) }
 // Time returns the day's midnight.
 func (d Date) Time() time.Time { return time.Unix(int64(d)*secondsPerDay, 0).UTC() }
 
-// Reading is one answer of a service. Each rule says which fields it uses.
+// Reading is one answer of a service. Each rule uses only some of its fields.
 type Reading struct {
 	At int64 // in Unix seconds
 

@@ -23,7 +23,7 @@ type sums struct {
 	month, quarter, year int64
 }
 
-// OfSums returns a reading for [RollingSums], without its time. The sums are those of the 30, 90 and 365 days before end.
+// OfSums returns a reading for [RollingSums], without its time. The sums cover the 30, 90 and 365 days before end.
 func OfSums(end Date, month, quarter, year int64) Reading {
 	return Reading{From: end - yearDays, To: end, Counts: []Count{{end - monthDays, month}, {end - quarterDays, quarter}, {end - yearDays, year}}}
 }

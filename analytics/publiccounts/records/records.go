@@ -23,7 +23,7 @@ import (
 	"github.com/tallygate/tallygate/routing/origin/webapi"
 )
 
-// The number of readings says which secret holds each of them, so these limits can't change.
+// A reading's position determines which secret holds it, so these limits can't change.
 const (
 	maxRecent = 32
 	maxChunk  = 8 * maxRecent

@@ -31,7 +31,7 @@ func (b *Badges) sourceFigure(p *catalog.Package, source string) (publiccounts.F
 	return c.Figure(recent, report.Span{}, today), true
 }
 
-// sourceLabel returns the label for a source's figure. That of a repository with several packages isn't one package's.
+// sourceLabel returns the label for a source's figure. It names a repository that has several packages.
 func (b *Badges) sourceLabel(p *catalog.Package, s publiccounts.Counter) string {
 	if b.counters.IsShared(b.catalog().PackagesOf(p.Owner), p, s) {
 		return labels[installs] + " of " + s.Of + " from " + s.Name
