@@ -342,6 +342,6 @@ func TestPublicCounts(t *testing.T) {
 	env.as("bob", "GET", path, "").expect(t, 200, `"total":7,"versions":{"1.2":5},"read_at":"2026-11-24T00:00:00Z","problem":"late","stale":true,"waits_until":"2026-11-24T01:00:00Z"`)
 
 	version := env.catalog.View().Package("file").Version
-	env.as("bob", "POST", path, `{"source":"`+counter.ID()+`"}`).expect(t, 201, "late")
+	env.as("bob", "POST", "/v2/packages/acme/file/public-counts", `{"source":"`+counter.ID()+`"}`).expect(t, 201, "late")
 	assert.Greater(t, env.catalog.View().Package("file").Version, version, "adding a source that has failed changes the package")
 }

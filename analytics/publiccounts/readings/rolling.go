@@ -23,6 +23,8 @@ type sums struct {
 	month, quarter, year int64
 }
 
+func (s sums) isZero() bool { return s.month+s.quarter+s.year == 0 }
+
 // OfSums returns a reading for [RollingSums], without its time. The sums cover the 30, 90 and 365 days before end.
 func OfSums(end Date, month, quarter, year int64) Reading {
 	return Reading{From: end - yearDays, To: end, Counts: []Count{{end - monthDays, month}, {end - quarterDays, quarter}, {end - yearDays, year}}}
@@ -58,10 +60,10 @@ func plausibleSums(list []Reading) []sums {
 
 		// The downloads of a year don't vanish or appear in a day.
 		s := sums{r.To, r.Counts[0].Downloads, r.Counts[1].Downloads, r.Counts[2].Downloads}
-		if len(all) > 0 && s.year == 0 && all[len(all)-1].month > 0 {
+		if len(all) > 0 && s.isZero() && all[len(all)-1].month > 0 {
 			continue
 		}
-		for len(all) > 0 && all[len(all)-1].year == 0 && s.year > s.month {
+		for len(all) > 0 && all[len(all)-1].isZero() && s.year > s.month {
 			all = all[:len(all)-1]
 		}
 
