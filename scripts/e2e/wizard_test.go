@@ -127,9 +127,11 @@ func TestFirstPackageFromAPastedURL(t *testing.T) {
 	harness.Needs(t, "curl")
 	ctx := openTab(t)
 	n, forge := harness.StartNode(t), harness.StartGitea(t, "127.0.0.1") // which doesn't list this project
+	const file = "/umbrella/rocket/releases/download/v1.9.0/rocket-1.9.0-linux-amd64.tar.gz"
+	forge.AddFile(file, []byte("rocket"))
 	signIn(t, ctx, n)
 	steps(t, ctx,
-		browser.Type("#paste", forge.URL+"/umbrella/rocket/releases/download/v1.9.0/rocket-1.9.0-linux-amd64.tar.gz\r"),
+		browser.Type("#paste", forge.URL+file+"\r"),
 		browser.Visible("#package-form"),
 		browser.Press(`#package-form .button-main`),
 		browser.Visible("#get-title"),

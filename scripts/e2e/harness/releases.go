@@ -77,6 +77,13 @@ func (g *Gitea) Release(version string, files map[string][]byte) {
 	g.releases = slices.Insert(g.releases, 0, r)
 }
 
+// AddFile serves a file that belongs to no listed release.
+func (g *Gitea) AddFile(path string, content []byte) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.files[path] = content
+}
+
 // Requests returns how often clients other than apt have asked for a file.
 func (g *Gitea) Requests(name string) int {
 	g.mu.Lock()
