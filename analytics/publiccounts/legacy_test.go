@@ -53,6 +53,17 @@ func TestAHistoryOf010FollowsItsRepositoryToANewName(t *testing.T) {
 	tr.expect(Source{gitHub, "acme/skates"}, "1560 2026-11-27 [100 ~100 100 110]")
 }
 
+func TestAHistoryOf010IsFoundAfterAFailedRequestForTheID(t *testing.T) {
+	tr, repo := newTestReader(t, countedBy("github:acme/skates")), &fakeRepository{0, map[int]int{1: 1060}}
+	tr.store010(rocket.ID(), repositoryOf010)
+	tr.serve(map[string]*fakeRepository{"acme/skates": repo})
+	tr.round()
+
+	repo.id, repo.files[1] = 7, 1180
+	tr.nextDay()
+	tr.expect(Source{gitHub, "acme/skates"}, "1680 2026-11-27 [100 ~100 100 110 120]")
+}
+
 func TestOlderHistoriesGetVersionsAndPlatforms(t *testing.T) {
 	tr := newTestReader(t, countedBy(rocket.ID()))
 	tr.store010(rocket.ID(), `{"read":"2026-11-30T00:00:00Z","total":15,"parts":{"1":10}}`)

@@ -262,7 +262,7 @@ func (w *worker) recordOfRepository(
 		return found, record, err
 	}
 
-	if read, _ := record.Last(); read.IsZero() {
+	if key == "" && record.Opening.Read.IsZero() {
 		for _, f := range listing {
 			if former := w.legacy()[f.ID]; former != "" {
 				record, err = w.load(former)
